@@ -7,47 +7,47 @@ from tempfile import TemporaryDirectory
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.record import RunRecord
+from splitbrain.reports.events.schema import Trace
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.from_messages import trace_of_messages
 from splitbrain.reports.trace.from_steps import trace_of_steps
-from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.trace.steps import MOST
 
-from .directories.directory import Recorded
-from .driving.driver import watch_of
-from .driving.preparation import Prepared
-from .inquiry.failed_run import FailedRun
-from .inquiry.inquiry import MOST_EVENTS, WATCHED
-from .inquiry.rerun import observed
-from .inquiry.servers import servers_of
-from .judging.guarded_checker import Guarded
-from .judging.played import Played
-from .judging.stages import judging
-from .keeper import Keeper
-from .playing import play
+from .checking.finished_run import FinishedRun
+from .checking.guarded_checker import Guarded
+from .checking.stages import check_in_stages
+from .diagnosis.failed_run import FailedRun
+from .diagnosis.rerun import observed
+from .diagnosis.servers import servers_of
+from .diagnosis.trace_rerun import MOST_EVENTS, WATCHED
+from .execution import execute_test
+from .run_writer import RunWriter
+from .runner.main_loop import watch_of
+from .runner.preparation import PreparedRun
+from .storage.run_directory import StoredTest
 
 
-def traced_run(prepared: Prepared, recorded: Recorded, record: RunRecord, since: int = 0) -> JudgedRun:
+def traced_run(prepared: PreparedRun, recorded: StoredTest, record: RunRecord, since: int = 0) -> CheckedRun:
     """Rerun a test, and return the run with its trace. Raises ContractError if the rerun differs from the `record`.
 
     A long run of Python code is traced in one window of events, which starts `since` nanoseconds into the run.
     """
     with TemporaryDirectory(prefix="splitbrain-") as scratch:
-        with Keeper(Path(scratch) / "run", lambda: recorded, prepared.plan, late=False) as keeper:
-            played = play(prepared, keeper, None, False, False).played
+        with RunWriter(Path(scratch) / "run", lambda: recorded, prepared.plan, late=False) as keeper:
+            played = execute_test(prepared, keeper, None, False, False).played
         if played.interrupted:
             raise KeyboardInterrupt
         _require_same(played.world.trace.hash, record)
         checkers = [Guarded(checker) for checker in prepared.workload.checkers]
-        *_, checked = judging(played.history, checkers, Budget(), requested=True)
+        *_, checked = check_in_stages(played.history, checkers, Budget(), requested=True)
         run = FailedRun(played=played, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
         if prepared.kind.inspect is None:
             return replace(run.judged, trace=_trace_of_programs(run))
         return _with_state(prepared, played, run.judged, record.started_at + since if since else 0)
 
 
-def _with_state(prepared: Prepared, played: Played, run: JudgedRun, start: int) -> JudgedRun:
+def _with_state(prepared: PreparedRun, played: FinishedRun, run: CheckedRun, start: int) -> CheckedRun:
     """Run Python nodes or services once more, and record their state and executed lines."""
     event_count = played.world.trace.count
     if event_count > MOST_EVENTS:

@@ -17,7 +17,7 @@ import click
 from splitbrain.bench.definition.network_names import NETWORKS
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.processes.networks.network import Network, missing, network_of
+from splitbrain.bench.runtimes.processes.networks.network import Network, missing, network_of
 from splitbrain.support.units import SECOND
 
 REQUESTS = 2000

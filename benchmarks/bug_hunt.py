@@ -19,13 +19,13 @@ from itertools import cycle
 import click
 from msgspec.structs import replace
 
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import Executor, until, work_off
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import NOT_STARTED, Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import Executor, until, work_off
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
 from splitbrain.support.cores import cores
@@ -65,7 +65,7 @@ def hunt(pool: Executor, system: str, bug: str, first: int, limit: float) -> Cam
     return Campaign(len(rows), cpu, found_by(rows[-1]), needed(pool, test))
 
 
-def found_by(row: Row) -> tuple[str, ...]:
+def found_by(row: ResultRow) -> tuple[str, ...]:
     """What finds the run wrong, or that a handler raised an exception."""
     return ("exception",) if row.grade == NOT_STARTED else row.found_by
 
@@ -74,7 +74,7 @@ def needed(pool: Executor, test: Test) -> tuple[str, ...]:
     """The families of faults without which the same run finds nothing."""
     faults = plan_of(test).faults
     families = sorted({fault.family for fault in faults})
-    rows: list[Row] = []
+    rows: list[ResultRow] = []
     jobs = (Job(number=place, test=without(test, family, faults)) for place, family in enumerate(families))
     work_off(jobs, pool, rows.append, lambda: True)
     return tuple(families[each.number] for each in sorted(rows, key=lambda each: each.number) if not found_by(each))

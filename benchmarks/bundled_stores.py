@@ -8,7 +8,7 @@ Among the runs in which a partition had an effect, it counts those in which an o
 import click
 
 from splitbrain import run
-from splitbrain.bench.judging.measurement import ActiveTime
+from splitbrain.bench.checking.run_metrics import ActiveTime
 
 STORES = ("primary_backup", "paxos", "sharded")
 SEEDS = 200

@@ -21,17 +21,17 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.running.store import Store, read_rows
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.store import Store, read_rows
+from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.bench.worlds.processes.workspace import cpu_of
+from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.workspace import cpu_of
 
 TURNS = 4
 SHORT = ("ping_pong", "--operations", "10", "--faults", "none")
@@ -59,7 +59,7 @@ def measured(system: str, seeds: int) -> tuple[float, float, float]:
     tally, everything = Tally(), 0.0
     with TemporaryDirectory() as directory, Store(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
 
-        def tell(sums: Sums, row: Row) -> None:
+        def tell(sums: Sums, row: ResultRow) -> None:
             sums.tests += row.seconds
             sums.cpu += row.cpu
             tally.add(row)

@@ -16,14 +16,14 @@ from itertools import combinations, cycle, islice
 
 import click
 
-from splitbrain.bench.campaign.counting.symptom import Symptom
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.grouping.signature import FailureSignature
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.exits import INVALID
+from splitbrain.bench.exit_codes import INVALID
 
 LEAST = 4
 """A system with fewer bugs says little."""
@@ -37,11 +37,11 @@ def jobs(system: str, seeds: int) -> Iterator[Job]:
             yield Job(test=Test(system=system, workload=workload, seed=seed, bug=bug, servers=tested.servers))
 
 
-def failures(system: str, seeds: int, most: int, processes: int) -> list[Row]:
+def failures(system: str, seeds: int, most: int, processes: int) -> list[ResultRow]:
     """The first failures of each bug, at most so many."""
-    found: defaultdict[str | None, list[Row]] = defaultdict(list)
+    found: defaultdict[str | None, list[ResultRow]] = defaultdict(list)
 
-    def tell(row: Row) -> None:
+    def tell(row: ResultRow) -> None:
         if row.exit_code == INVALID:
             found[row.bug].append(row)
 
@@ -50,20 +50,20 @@ def failures(system: str, seeds: int, most: int, processes: int) -> list[Row]:
     return [row for rows in found.values() for row in sorted(rows, key=lambda row: row.seed)[:most]]
 
 
-def group(row: Row) -> Hashable:
+def group(row: ResultRow) -> Hashable:
     """What a campaign groups the run by, apart from its planted bug."""
-    symptom = Symptom.of(row)
+    symptom = FailureSignature.of(row)
     return symptom.origin, symptom.operation
 
 
-def right(rows: Sequence[Row], cause: Callable[[Row], Hashable]) -> float:
+def right(rows: Sequence[ResultRow], cause: Callable[[ResultRow], Hashable]) -> float:
     """The share of pairs that are together if they are of one bug, and apart if they are of two."""
     causes = [cause(row) for row in rows]
     pairs = combinations(zip(rows, causes, strict=True), 2)
     return statistics.mean((one.bug == other.bug) == (a == b) for (one, a), (other, b) in pairs)
 
 
-def among(rows: Sequence[Row], *, same: bool) -> float:
+def among(rows: Sequence[ResultRow], *, same: bool) -> float:
     """The share that is right among pairs of one bug, or of two."""
     pairs = [(one, other) for one, other in combinations(rows, 2) if (one.bug == other.bug) is same]
     return statistics.mean((group(one) == group(other)) is same for one, other in pairs) if pairs else 1.0

@@ -14,12 +14,12 @@ from unittest.mock import patch
 import click
 
 from splitbrain import Test, run
-from splitbrain.bench.aiming.walks import walking
-from splitbrain.nemesis.aiming import tuning
+from splitbrain.bench.search.churn.planning import walking
+from splitbrain.nemesis import search_tuning
 
 PROBABILITIES = ("SPLITS", "QUORUM_LOSSES", "INTERRUPTED_WRITES", "MESSAGE_FAULT_SHARES")
 VARIATIONS = (*PROBABILITIES, "kv")
-STEPS = 3 * tuning.NODE_STYLE + 1
+STEPS = 3 * search_tuning.NODE_STYLE + 1
 
 
 class Run(NamedTuple):
@@ -35,11 +35,11 @@ def measure(system: str, bug: str, seed: int, servers: int, variations: Collecti
         seed=seed,
         servers=servers,
         workload="kv" if "kv" in variations else "register",
-        keys=tuning.NODE_KEYS,
-        clients=tuning.NODE_CLIENTS,
+        keys=search_tuning.NODE_KEYS,
+        clients=search_tuning.NODE_CLIENTS,
         goal="linearizable",
     )
-    with patch.dict(vars(tuning), {name: (0,) for name in PROBABILITIES if name not in variations}):
+    with patch.dict(vars(search_tuning), {name: (0,) for name in PROBABILITIES if name not in variations}):
         test = walking(test, STEPS)
     result = run(test)
     return Run(variations, bool(result.found_by), result.cpu_seconds)

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.exploring.exploration import Strategy, explore
-from splitbrain.bench.exploring.problem import Bounds, Problem
-from splitbrain.bench.exploring.traces import as_test
+from splitbrain.bench.model_checking.exploration import Strategy, explore
+from splitbrain.bench.model_checking.problem import Bounds, Problem
+from splitbrain.bench.model_checking.traces import as_test
 
 SYSTEMS = ("ping_pong", "exactly_once", "two_phase_commit", "primary_backup", "paxos", "raft")
 

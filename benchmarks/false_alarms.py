@@ -16,10 +16,10 @@ from pathlib import Path
 import click
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.support.cores import cores
 
 FOLDER = Path(__file__).resolve().parent / "correct_services"
@@ -31,8 +31,8 @@ def default_test(service: str, seed: int) -> Test:
     return Test(system=f"{FOLDER / service}.py", seed=seed)
 
 
-def runs_of(service: str, seeds: Iterable[int], pool: Pool) -> list[Row]:
-    rows: list[Row] = []
+def runs_of(service: str, seeds: Iterable[int], pool: Pool) -> list[ResultRow]:
+    rows: list[ResultRow] = []
     work_off((Job(number=seed, test=default_test(service, seed)) for seed in seeds), pool, rows.append, lambda: True)
     return sorted(rows, key=lambda row: row.seed)
 

@@ -21,13 +21,13 @@ from cases import CASES, Case
 
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.directories.directory import place
-from splitbrain.bench.driving.replay_command import command
-from splitbrain.bench.worlds.databases.programs import find, versions
-from splitbrain.bench.worlds.processes.networks.network import missing
+from splitbrain.bench.runner.replay_command import command
+from splitbrain.bench.runtimes.adapters.programs import find, versions
+from splitbrain.bench.runtimes.processes.networks.network import missing
+from splitbrain.bench.storage.run_directory import run_path
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import SplitbrainError, UsageError
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.systems.database import programs_of
 
 CAMPAIGN = "findings"
@@ -81,7 +81,7 @@ def measure(case: Case, runs_dir: Path, histories: Path | None) -> Row:
     for seed in range(1, MOST_RUNS + 1):
         test = seeded_test(case, seed)
         try:
-            result = run(test, place(runs_dir, CAMPAIGN, test))
+            result = run(test, run_path(runs_dir, CAMPAIGN, test))
         except SplitbrainError as error:
             return Row(result=f"did not run: {error}", as_expected=False)
         grade = result.record.grade

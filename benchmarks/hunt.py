@@ -21,16 +21,16 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import NOT_STARTED, Row
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
-from splitbrain.reports.sites import SiteCoverage
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.reports.metrics.crash_points import SiteCoverage
 
 
-def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
+def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:
     plan, end = CampaignPlan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
         draws = test.system.endswith(".yaml") or test.faults != "swarm"
@@ -44,9 +44,9 @@ def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
                 return
 
 
-def in_a_worker(job: Job) -> Row:
+def in_a_worker(job: Job) -> ResultRow:
     """As in a campaign, a run that does not end is `timed out`. The worker's CPU time counts once it has ended."""
-    rows: list[Row] = []
+    rows: list[ResultRow] = []
     with Pool(1, forking=nullcontext) as pool:
         work_off([job], pool, rows.append, more=lambda: True)
     return rows[0]

@@ -30,17 +30,17 @@ import symptoms
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test, run
-from splitbrain.bench.aiming.risks import with_aim
-from splitbrain.bench.campaign.running.job import Job, carry_out
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.worlds.databases.programs import versions
+from splitbrain.bench.runtimes.adapters.programs import versions
+from splitbrain.bench.search.risky_settings import with_aim
 from splitbrain.errors import ContractError, SplitbrainError, UsageError
-from splitbrain.nemesis.aiming.tuning import ORDER
-from splitbrain.reports.effort import RunKind
-from splitbrain.reports.failure import cause
+from splitbrain.nemesis.search_tuning import ORDER
+from splitbrain.reports.metrics.search_cost import RunKind
+from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
 from splitbrain.systems.database import programs_of
 
@@ -185,7 +185,7 @@ def without_moves(job: Job, moves: Sequence[str]) -> Job:
     return replace(job, test=with_aim(job.test, moves=tuple(move for move in aim.moves if move not in moves)))
 
 
-def carried_out(bug: KnownBug, job: Job) -> tuple[Row, Attempt]:
+def carried_out(bug: KnownBug, job: Job) -> tuple[ResultRow, Attempt]:
     before, results = cpu_seconds(), list[RunResult]()
     row = carry_out(job, tell=results.append)
     if not results:

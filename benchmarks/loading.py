@@ -25,7 +25,7 @@ from typing import TypeVar
 import click
 import msgspec
 
-from splitbrain.histories.formats.notations import edn
+from splitbrain.histories.formats.parsers import edn
 from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.operation import Value
 from splitbrain.histories.store import load, save

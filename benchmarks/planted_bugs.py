@@ -15,10 +15,10 @@ from pathlib import Path
 import click
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import until
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import until
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.support.cores import cores
 
@@ -52,7 +52,7 @@ def planted_bugs() -> list[PlantedBug]:
     return [PlantedBug(**entry) for entry in tomllib.loads((HERE / "planted_bugs.toml").read_text())["bug"]]
 
 
-def fails(row: Row) -> bool:
+def fails(row: ResultRow) -> bool:
     return row.grade in ("invalid", "crashed")
 
 

@@ -17,7 +17,7 @@ import click
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.local.on_hosts import Hosts
+from splitbrain.bench.runtimes.local.remote_machines import Hosts
 from splitbrain.support.units import SECOND
 
 sys.path.append(str(Path(__file__).parents[1] / "tests" / "helpers"))

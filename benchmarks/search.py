@@ -22,16 +22,16 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test
-from splitbrain.bench.allowance import Allowance
-from splitbrain.bench.campaign.running.job import Job, carry_out
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.nemesis.selection import PLANNER
-from splitbrain.reports.failure import FailureKind, failures_of
+from splitbrain.reports.model.failure import FailureKind, failures_of
 
 SEEDS_PER_SEARCH = 100_000
 SHRINK_SECONDS = 10
@@ -58,7 +58,7 @@ def search(test: Test, limit: float) -> Iterator[Run]:
             yield Run(result, row.effort.kind if row.effort else "drawn", decided - began)
 
 
-def timed(job: Job) -> tuple[Row, RunResult, float]:
+def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
     """Run a job. The time is that of its verdict, before the reruns that localize a failure."""
     results, failed_at = list[RunResult](), list[float]()
     row = carry_out(job, tell=results.append, early=lambda _: failed_at.append(cpu_seconds()))
@@ -81,7 +81,7 @@ def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) ->
 
 
 def shrunk_size(result: RunResult) -> int:
-    smallest = shrink(result, Investigation(Allowance(SHRINK_SECONDS))).result
+    smallest = shrink(result, Investigation(TimeBudget(SHRINK_SECONDS))).result
     return len((result if smallest is None else smallest).history)
 
 

@@ -12,7 +12,7 @@ from time import monotonic
 
 import click
 
-from splitbrain.bench.exits import NOT_A_PASS, VALID
+from splitbrain.bench.exit_codes import NOT_A_PASS, VALID
 
 COMMAND = (sys.executable, "-m", "splitbrain", "run")
 

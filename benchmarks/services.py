@@ -20,8 +20,8 @@ from typing import Any
 import click
 
 from splitbrain import Invocation, Site, Test, run, service
-from splitbrain.bench.worlds.actions import Completed, Invoke
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.actions import Completed, Invoke
+from splitbrain.bench.runtimes.simulated import Simulation
 
 PORT = 7007
 CLIENTS, REQUESTS = 5, 100

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.bench.worlds.processes.shims import ClockShim, DiskShim, together
+from splitbrain.bench.runtimes.processes.shims import ClockShim, DiskShim, together
 
 CLOCK = """
 import time

@@ -21,8 +21,8 @@ from statistics import median
 
 from splitbrain import Test, run
 from splitbrain.bench.run import RunResult
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.shrinker import shrink
 
 BUGS = (
     "broadcast/no-resend",

@@ -17,14 +17,14 @@ from pathlib import Path
 from unittest.mock import patch
 
 from splitbrain import Budget, Test, run
-from splitbrain.bench.allowance import Allowance, living_time
-from splitbrain.bench.directories.directory import read_plan, read_recorded
-from splitbrain.bench.driving.driver import Progress
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.run import Recording, RunResult
+from splitbrain.bench.runner.main_loop import Progress
 from splitbrain.bench.shrinking import workers
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.failure import cause
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.storage.run_directory import read_plan, read_recorded
+from splitbrain.bench.time_budget import TimeBudget, living_time
+from splitbrain.reports.model.failure import cause
 from splitbrain.support.processor_time import processor_time
 
 REPEATS = 3
@@ -71,7 +71,7 @@ def row(directory: Path, seconds: float) -> str:
     meter = Meter()
 
     with patch.object(workers, "run", meter.trial):
-        shrunk = shrink(recorded, Investigation(Allowance(seconds)), tell=meter.tell)
+        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), tell=meter.tell)
     spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
     repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
     equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)

@@ -31,7 +31,7 @@ from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from splitbrain.bench.worlds.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import tree
 
 WORLDS = ("simulated", "local")
 SOURCES = Path(__file__).resolve().parents[1] / "src"

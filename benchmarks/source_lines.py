@@ -19,7 +19,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.reports.trace.schema import Event, Trace
+from splitbrain.reports.events.schema import Event, Trace
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.processor_time import processor_time
 

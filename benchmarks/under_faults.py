@@ -20,8 +20,8 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.errors import SplitbrainError, UsageError
-from splitbrain.reports.fault_phase import PARTS, in_force, over, served
-from splitbrain.reports.record import Grade
+from splitbrain.reports.metrics.fault_phase import PARTS, in_force, over, served
+from splitbrain.reports.model.record import Grade
 from splitbrain.support.units import SECOND
 
 FOR_EVER = 1_000_000 * SECOND

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from splitbrain.histories.operation import Operation, Value
 
 from .anomaly_names import anomaly_name
-from .models.values import show
+from .models.values import format_model_value
 from .verdict import Validity, Verdict
 
 SHOWN = 5
@@ -73,7 +73,7 @@ def verdict(
 def _summary(findings: Sequence[ValueAnomaly]) -> str:
     """Describe one anomaly for a headline. A number is called a value, so that nobody takes it for a count."""
     first, *others = findings
-    value = f"the value {first.value}" if type(first.value) is int else show(first.value)
+    value = f"the value {first.value}" if type(first.value) is int else format_model_value(first.value)
     more = f" and {len(others):,} other value{'s' if others[1:] else ''}" if others else ""
     return f"{anomaly_name(first.anomaly)}: {value}{more}"
 
@@ -87,7 +87,11 @@ def _one(finding: ValueAnomaly) -> str:
     numbered = _numbered(finding)
     places = ", ".join(str(operation.index) for operation in numbered[:3])
     several = "s" if len(numbered) > 1 else ""
-    return f"{show(finding.value)} (operation{several} {places})" if places else show(finding.value)
+    return (
+        f"{format_model_value(finding.value)} (operation{several} {places})"
+        if places
+        else format_model_value(finding.value)
+    )
 
 
 def _numbered(finding: ValueAnomaly) -> list[Operation]:

@@ -9,7 +9,7 @@ from typing import ClassVar, Final, cast
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.argument_errors import as_history, mistaken
+from splitbrain.histories.argument_errors import argument_error, as_history
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
@@ -177,7 +177,7 @@ class Verdict:
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""
-        return cast(str, resolve("splitbrain.reports.notebook:verdict_html")(self, self._history))
+        return cast(str, resolve("splitbrain.reports.html.notebook:verdict_html")(self, self._history))
 
     def explain(self, history: History | None = None) -> str:
         """Describe the violation and its counterexample, or return "" if there is none.
@@ -188,10 +188,10 @@ class Verdict:
         if known is None:
             raise UsageError("explain() needs the history that was checked: verdict.explain(history)")
         if not isinstance(known, History):
-            raise mistaken("explain() takes the history that was checked", known, as_history(known))
-        if rows := resolve("splitbrain.reports.explain:named_rows")(self, known):  # it has no evidence
+            raise argument_error("explain() takes the history that was checked", known, as_history(known))
+        if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):  # it has no evidence
             return "\n".join((self.reason, *rows))
-        return "\n".join(resolve("splitbrain.reports.explain:explain")(self, known))
+        return "\n".join(resolve("splitbrain.reports.counterexample.explain:explain")(self, known))
 
     def of(self, history: History) -> "Verdict":
         """Return this verdict with its history attached, for display in notebooks."""

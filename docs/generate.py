@@ -22,13 +22,13 @@ from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import OPTIONS, Arguments
-from splitbrain.bench.driving.preparation import prepare
+from splitbrain.bench.runner.preparation import prepare
 from splitbrain.checkers.anomaly_names import ANOMALIES, anomaly_name
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
-from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
+from splitbrain.reports.counterexample.glossary import MEANINGS, OF_TRANSACTIONS
 from splitbrain.systems.external.declare import MINORITY
 
 DOCS = Path(__file__).resolve().parent

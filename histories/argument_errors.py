@@ -8,7 +8,7 @@ from splitbrain.errors import UsageError
 from .operation import Operation
 
 
-def mistaken(takes: str, given: object, instead: str = "") -> UsageError:
+def argument_error(takes: str, given: object, instead: str = "") -> UsageError:
     """The error for an argument of the wrong type: what is taken, what was given, and what to write `instead`."""
     return UsageError(f"{takes}, not {kind(given)}{instead and f': {instead}'}")
 

@@ -60,7 +60,7 @@ def rows_with(column: "array[int]", numbers: Set[int]) -> "array[int]":
     return array("i", _reader.rows_with(column, wanted))
 
 
-def picked(column: "array[int]", rows: "array[int]") -> "array[int]":
+def take_rows(column: "array[int]", rows: "array[int]") -> "array[int]":
     """These rows of a column of type `i`, `q` or `B`. Raises IndexError for a row that it does not have."""
     if not NATIVE:
         return array(column.typecode, map(column.__getitem__, rows))
@@ -89,7 +89,7 @@ def compared(left: "array[int]", right: "array[int]") -> "array[int]":
 
 def among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
     """Those of the rows in which the column holds one of the numbers."""
-    return picked(rows, rows_with(picked(column, rows), numbers))
+    return take_rows(rows, rows_with(take_rows(column, rows), numbers))
 
 
 def grouped(column: "array[int]", groups: int) -> "tuple[array[int], array[int]]":

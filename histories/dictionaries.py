@@ -11,9 +11,9 @@ from typing import Any, TypeGuard
 
 from splitbrain.errors import HistoryError
 
+from .field_mapping import Options, Spelled, parse, require_effect
 from .general_reader import read
 from .history import History
-from .reading import Options, Spelled, parse, require_effect
 
 NAME = "the records"
 

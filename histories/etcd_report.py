@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from .reading import Doubt, Options, Question, Reading, field_option
+from .field_mapping import Ambiguity, FieldMapping, Options, UnsupportedChoice, field_option
 
 REQUESTS: Final = "operations.json"
 WATCHES: Final = "watch.json"
@@ -38,7 +38,7 @@ def in_folder(report: str, named: str = REQUESTS) -> Sequence[str]:
     return clients(report, filter(os.path.isfile, files), named)
 
 
-def with_watches(reading: Reading, files: Sequence[str], options: Options) -> Reading:
+def with_watches(reading: FieldMapping, files: Sequence[str], options: Options) -> FieldMapping:
     """The reading with a question about these files of watches, which no checker judges."""
     passed_over = field_option("none", WATCHES)
     if not files:
@@ -47,6 +47,8 @@ def with_watches(reading: Reading, files: Sequence[str], options: Options) -> Re
     if passed_over.keys() <= options.keys():
         return reading
     more = f" and {len(files) - 1} more" * (len(files) > 1)
-    doubt = Doubt("counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True)
-    question = Question(f"whether `{files[0]}`{more} should count", {"ignored": passed_over}, doubt)
+    doubt = UnsupportedChoice(
+        "counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True
+    )
+    question = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": passed_over}, doubt)
     return replace(reading, questions=(*reading.questions, question))

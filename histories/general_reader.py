@@ -9,10 +9,10 @@ from splitbrain.support.garbage_collection import without_collector
 
 from . import etcd_report, files
 from ._native import NATIVE
+from .field_mapping import NO_OPTIONS, Options
 from .formats.detect import detect, plain_history, records_in
 from .history import History
 from .jepsen_store import store_of
-from .reading import NO_OPTIONS, Options
 
 MIN_SAMPLED_BYTES: Final = 500_000
 """For a smaller file, sampling saves no time."""
@@ -54,8 +54,8 @@ def _with_or_without_calls(name: str, data: bytes, format: str, options: Options
 
 
 def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
-    from .formats.application.apply import apply  # slow to load
     from .formats.inference.infer import infer
+    from .formats.mapping.apply import apply  # slow to load
 
     plain = plain_history(data, format, options)
     if plain is None and (sampled := _read_by_sample(name, data, format, options)):

@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.support.loading import resolve
 
-from .argument_errors import as_history, mistaken
+from .argument_errors import argument_error, as_history
 from .columns import OUTCOMES, Columns
 from .event import Event, NemesisEvent
+from .field_mapping import FieldMapping, Options, Spelled
 from .labels import NO_LABELS, Labels
 from .operation import Operation, Outcome, Value
 from .pairing import events_of, paired
-from .reading import Options, Reading, Spelled
 from .source import File, Source, same_part
 from .value import to_value
 
@@ -88,7 +88,7 @@ class History:
         string or a list of those; anything that is not a value (see `to_value`).
         """
         if not isinstance(events, Iterable):
-            raise mistaken("History.from_events() takes events", events, as_history(events))
+            raise argument_error("History.from_events() takes events", events, as_history(events))
         operations, nemesis = paired(events)
         return cls._unchecked(operations=operations, nemesis=nemesis, warnings=tuple(warnings))
 
@@ -115,7 +115,7 @@ class History:
         return history
 
     @property
-    def reading(self) -> Reading | None:
+    def reading(self) -> FieldMapping | None:
         """How a file in a third-party format was interpreted."""
         return self.source.reading
 
@@ -233,7 +233,7 @@ class History:
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""
-        return cast(str, resolve("splitbrain.reports.notebook:history_html")(self))
+        return cast(str, resolve("splitbrain.reports.html.notebook:history_html")(self))
 
     def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> "History":
         """Return a history of the operations for which `keep` is true and whose fields have these values.
@@ -243,7 +243,7 @@ class History:
         events are preserved. Raises UsageError for an unknown field or an impossible value.
         """
         if keep is not None and not callable(keep):
-            raise mistaken("filter() takes a function of an operation, or fields, as in filter(key='x')", keep)
+            raise argument_error("filter() takes a function of an operation, or fields, as in filter(key='x')", keep)
         wanted = [(name, _wanted(name, value)) for name, value in fields.items()]
         kept = (
             operation
@@ -257,7 +257,7 @@ class History:
 
         Draws on `axes`, or on new ones, and returns them.
         """
-        return cast("Axes", resolve("splitbrain.reports.plot:latencies")(self, axes))
+        return cast("Axes", resolve("splitbrain.reports.html.plot:latencies")(self, axes))
 
     def to_porcupine(self) -> list[Any]:
         """The operations for porcupine-py: inputs are `(f, key, input)`, and failed operations are omitted."""
@@ -287,7 +287,7 @@ class History:
         """Return a copy with updated source metadata, as in `with_source(began=0)`."""
         return self._with(source=replace(self.source, **facts))
 
-    def with_reading(self, reading: Reading) -> "History":
+    def with_reading(self, reading: FieldMapping) -> "History":
         """Return a copy with this field mapping, and a warning for each ambiguity."""
         return self.with_columns(self.columns, *map(str, reading.questions)).with_source(reading=reading)
 
@@ -319,11 +319,11 @@ class History:
 
         `fields` maps unrecognized columns, as a mapping or as in `"client=worker,input=argument"`.
         """
-        return cast(History, resolve("splitbrain.histories.table:from_pandas")(frame, fields, answers))
+        return cast(History, resolve("splitbrain.histories.dataframe:from_pandas")(frame, fields, answers))
 
     def to_pandas(self) -> "pd.DataFrame":
-        """A data frame with one row per operation (columns: see `histories.table`). Imports pandas."""
-        return cast("pd.DataFrame", resolve("splitbrain.histories.table:to_pandas")(self))
+        """A data frame with one row per operation (columns: see `histories.dataframe`). Imports pandas."""
+        return cast("pd.DataFrame", resolve("splitbrain.histories.dataframe:to_pandas")(self))
 
     @cached_property
     def _by_key(self) -> dict[Value, tuple[Operation, ...]]:
@@ -386,7 +386,7 @@ def _wanted(name: str, value: object) -> Set[Value]:
     try:
         values = frozenset(map(to_value, value)) if isinstance(value, Set) else frozenset((to_value(value),))
     except HistoryError:
-        raise mistaken(f"{name} must be a value or a set of values", value) from None
+        raise argument_error(f"{name} must be a value or a set of values", value) from None
     several = next((each for each in values if isinstance(each, tuple)), ())
     if several and name not in ("key", "input", "output"):
         raise UsageError(f"{name} takes one value: to match several, pass a set, as in {name}={set(several)!r}")
@@ -403,4 +403,4 @@ def _items(what: str, given: Iterable[Any]) -> Iterable[Any]:
         and not hasattr(given, "itertuples")
     ):
         return given
-    raise mistaken(f"History() takes {what}", given, as_history(given))
+    raise argument_error(f"History() takes {what}", given, as_history(given))

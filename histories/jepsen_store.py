@@ -11,7 +11,7 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError
 
 from . import archives, files
-from .reading import Reading
+from .field_mapping import FieldMapping
 
 HISTORIES: Final = ("history.edn", "history.txt", "jepsen.log")
 """The history of a test, the best first: without times, or with much else between the operations."""
@@ -59,7 +59,7 @@ def file_of(path: str) -> str:
     return next(filter(os.path.isfile, (os.path.join(path, name) for name in HISTORIES)), path)
 
 
-def store_of(file: str, reading: Reading | None) -> Store:
+def store_of(file: str, reading: FieldMapping | None) -> Store:
     """The facts of the test whose history was read from the file. A file of another name is in no store."""
     folder, name = os.path.split(file)
     final = _marked_final(file) if reading and "final?" in reading.fields.get("none", ()) else 0

@@ -6,7 +6,7 @@ from typing import Final, Protocol
 
 from splitbrain.errors import RunDirectoryError
 
-from .argument_errors import mistaken
+from .argument_errors import argument_error
 from .event import Event
 from .formats.jsonl import to_header, to_line
 
@@ -51,7 +51,7 @@ class FileJournal:
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         if not isinstance(path, str | os.PathLike):
-            raise mistaken("FileJournal() takes the path of a new file", path)
+            raise argument_error("FileJournal() takes the path of a new file", path)
         self.path = Path(path)
         self._file = -1
         try:

@@ -7,12 +7,12 @@ from typing import Final
 from splitbrain.errors import HistoryError
 
 from . import files
+from .field_mapping import Options
 from .formats import jsonl
-from .formats.application.apply import apply
 from .formats.detect import detect, records_in
 from .formats.inference.infer import infer
+from .formats.mapping.apply import apply
 from .history import History
-from .reading import Options
 
 LARGEST: Final = 20_000_000
 """The size in bytes up to which a file is read again. For a larger one the user would wait too long for a message."""

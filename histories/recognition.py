@@ -6,8 +6,8 @@ from typing import Final
 from splitbrain.errors import HistoryError
 
 from . import files
+from .field_mapping import NO_OPTIONS
 from .formats.detect import has_operations
-from .reading import NO_OPTIONS
 from .store import load_with
 
 BEGINNING: Final = 1 << 20
@@ -30,15 +30,15 @@ def may_be_history(path: str) -> bool:
 
 def _resembles_history(path: str, begin: bytes) -> bool:
     """Whether records name operations, or clients and calls; or whether a file that should have records has none."""
-    from .formats.field_names import suggested
-    from .formats.notations.records import beginning, fields_of
+    from .formats.field_names import candidate_meanings
+    from .formats.parsers.records import beginning, fields_of
     from .formats.vocabulary import OPERATIONS, operation
 
     records = beginning(begin)
     if not records:
         return os.path.splitext(path)[1].lower() in _OF_RECORDS
     fields = [field for record in records for field in fields_of(record)]
-    meanings = {meaning for name, _ in fields for meaning in suggested(name)}
+    meanings = {meaning for name, _ in fields for meaning in candidate_meanings(name)}
     words = {value.split()[0].lower() for _, value in fields if isinstance(value, str) and value.strip()}
     names_operations = any(word in _OF_SQL or operation(word) in OPERATIONS for word in words)
     has_clients = "client" in meanings

@@ -5,8 +5,8 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
+from .field_mapping import FieldMapping, Options
 from .operation import Operation
-from .reading import Options, Reading
 
 H = TypeVar("H")
 """`History`, whose module imports this one."""
@@ -22,7 +22,7 @@ class File(Struct, Generic[H], frozen=True):
 class Source(Struct, Generic[H], frozen=True):
     """The facts about the origin of a history."""
 
-    reading: Reading | None = None
+    reading: FieldMapping | None = None
     """How the file of another recorder was read."""
     file: File[H] | None = None
     """That file, because other options or a model of the user could give another history."""

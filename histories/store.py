@@ -10,12 +10,12 @@ from splitbrain.support import output_file
 from splitbrain.support.loading import resolve
 
 from . import files
-from .argument_errors import as_history, mistaken
+from .argument_errors import argument_error, as_history
+from .field_mapping import OWN_MODEL, Options, Spelled, parse, require_effect
 from .formats.detect import require_format
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
-from .reading import OWN_MODEL, Options, Spelled, parse, require_effect
 from .transactions import files as transactions
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
     """The file that is meant. Of a run directory, or of what Jepsen leaves of a test, that is the one history in it."""
     if not isinstance(path, str | bytes | os.PathLike):
         given = "this history is already loaded" if isinstance(path, History) else as_history(path)
-        raise mistaken("load() takes the path of a file", path, given)
+        raise argument_error("load() takes the path of a file", path, given)
     inside = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
     return next(filter(os.path.isfile, inside), path) if os.path.isdir(path) else path
 
@@ -99,9 +99,9 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     `UsageError` for an unknown format.
     """
     if not isinstance(history, History):
-        raise mistaken("save() takes a history and a path, as in save(history, 'history.jsonl')", history)
+        raise argument_error("save() takes a history and a path, as in save(history, 'history.jsonl')", history)
     if not isinstance(path, str | os.PathLike):
-        raise mistaken("save() takes the path of a file", path)
+        raise argument_error("save() takes the path of a file", path)
     from pathlib import Path
 
     target = Path(path)

@@ -10,7 +10,7 @@ from splitbrain.errors import HistoryError
 
 from .columns import NEVER, OUTCOMES
 from .event import Completion, Invocation, NemesisEvent
-from .formats.rows.moments import in_time_order
+from .formats.rows.time_order import in_time_order
 from .operation import Operation
 from .value import ATOMS, require_key, to_value
 

@@ -26,7 +26,7 @@ _SIDES: Final = re.compile(r"^([^,;→()]+ \| [^,;→()]+?)(?: \([\w-]+\))?(?=;|
 """The sides of a partition and its shape, as in `s1 | s2 s3 (isolate)`."""
 
 
-def displayed(detail: str) -> str:
+def format_fault_detail(detail: str) -> str:
     """The `detail` or `downgraded` text of a fault, as reports show it.
 
     >>> displayed("instead of kill, since the memory of s1 cannot be spared now")

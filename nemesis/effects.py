@@ -6,7 +6,7 @@ from functools import lru_cache
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from .display import displayed
+from .display import format_fault_detail
 from .family import KILLS, PROCESSES, REQUESTS, Family
 from .fault import BETWEEN_WRITES, NO_TARGET, Effect, Fault, Unit
 from .loss import Loss
@@ -134,7 +134,7 @@ def sentence(effect: Effect) -> str:
     if effect.started is None:
         return f"{effect.family}: never fired"
     until = "on" if effect.stopped is None else f"to {effect.stopped / SECOND:.3f} s"
-    note = f" ({displayed(effect.downgraded)})" if effect.downgraded else ""
+    note = f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else ""
     note += f"; {effect.place.server} {effect.place.words}" if effect.place else ""
-    targets = displayed(effect.detail)
+    targets = format_fault_detail(effect.detail)
     return f"{effect.family} {targets} from {effect.started / SECOND:.3f} s {until}: {effect.done}{note}"

@@ -12,7 +12,7 @@ from .family import FAMILIES, Family
 from .loss import Loss
 from .selectors import reference_in
 
-Moment = Literal[
+TriggerEvent = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
     "writes", "served", "outage", "failover", "return", "point", "caught", "first_start",
 ]  # fmt: skip
@@ -45,7 +45,7 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
             only this field and `follows`.
     """
 
-    moment: Moment
+    moment: TriggerEvent
     type: str = ""
     n: int = 1
     after: int = 0
@@ -56,7 +56,7 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     if TYPE_CHECKING:
 
         def __init__(
-            self, *, moment: Moment, type: str = "", n: int = 1, after: Duration = 0, node: str = "",
+            self, *, moment: TriggerEvent, type: str = "", n: int = 1, after: Duration = 0, node: str = "",
             follows: int | None = None, wait: Duration = 0,
         ) -> None: ...  # fmt: skip
 
@@ -216,8 +216,8 @@ def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
             force_setattr(part, name, length_of(name, given))
 
 
-class Place(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The point of a server's work at which a fault began (aiming/site_kinds.py)."""
+class FaultLocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """The point of a server's work at which a fault began (injection/point_kinds.py)."""
 
     server: str
     site: str
@@ -253,7 +253,7 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     input: Value = None
     writes: str = ""
     """The sequence of writes in which the fault's trigger fired."""
-    place: Place | None = None
+    place: FaultLocation | None = None
 
 
 class Effect(msgspec.Struct, kw_only=True, gc=False):
@@ -283,7 +283,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     moot: bool = False
     seen: str = ""
     writes: str = ""
-    place: Place | None = None
+    place: FaultLocation | None = None
     losses: tuple[Loss, ...] = ()
     kind: str = ""
     """The kind of request at which it was aimed."""

@@ -36,7 +36,10 @@ PATTERNS: Mapping[str, str] = {
 SWARM, NONE = "swarm", "none"
 
 DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
-"""The families and patterns that are added to a schedule (demands.py). The first planner does not draw them."""
+"""The families and patterns that are added to a schedule (planning/demands.py).
+
+The first planner does not draw them.
+"""
 SIMULATED = ("old-messages", "between-writes")
 """The families and patterns that need the simulator."""
 

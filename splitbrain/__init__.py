@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING
 __version__ = "0.8.0"
 
 if TYPE_CHECKING:
-    from .bench.campaign.counting.frame import campaign_results as campaign_results
+    from .bench.campaign.grouping.dataframe import campaign_results as campaign_results
+    from .bench.checking.check import check as check
     from .bench.definition.generators import Generator as Generator
     from .bench.definition.generators import Mix as Mix
     from .bench.definition.generators import PerKey as PerKey
@@ -26,12 +27,11 @@ if TYPE_CHECKING:
     from .bench.definition.test import Test as Test
     from .bench.definition.workload import Calls as Calls
     from .bench.definition.workload import Workload as Workload
-    from .bench.judging.check import check as check
     from .bench.run import RunResult as RunResult
     from .bench.run import run as run
-    from .bench.suites.seeds import seeds as seeds
-    from .bench.suites.verify import verify as verify
-    from .bench.worlds.services.declare import service as service
+    from .bench.runtimes.services.declare import service as service
+    from .bench.testing.seeds import seeds as seeds
+    from .bench.testing.verify import verify as verify
     from .checkers.checker import Budget as Budget
     from .checkers.checker import Checker as Checker
     from .checkers.linearizability import linearizable as linearizable
@@ -72,7 +72,7 @@ if TYPE_CHECKING:
     from .nemesis.plan import Plan as Plan
     from .nemesis.plan import Stalls as Stalls
     from .nemesis.scene import Scene as Scene
-    from .reports.record import RunRecord as RunRecord
+    from .reports.model.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
     from .systems.database import Adapter as Adapter
     from .systems.database import Check as Check
@@ -106,14 +106,14 @@ if TYPE_CHECKING:
     from .systems.system import minority as minority
 
 _MODULES = {
-    "bench.campaign.counting.frame": ("campaign_results",),
+    "bench.campaign.grouping.dataframe": ("campaign_results",),
     "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
-    "bench.suites.seeds": ("seeds",),
+    "bench.testing.seeds": ("seeds",),
     "bench.run": ("RunResult", "run"),
     "bench.definition.test": ("Test",),
-    "bench.suites.verify": ("verify",),
+    "bench.testing.verify": ("verify",),
     "bench.definition.workload": ("Calls", "Workload"),
-    "bench.judging.check": ("check",),
+    "bench.checking.check": ("check",),
     "checkers.checker": ("Budget", "Checker"),
     "checkers.linearizability": ("linearizable",),
     "checkers.models": ("Model", "cas_register", "kv", "register"),
@@ -130,7 +130,7 @@ _MODULES = {
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
     "nemesis.plan": ("Aim", "Outline", "Plan", "Stalls"),
     "nemesis.scene": ("Scene",),
-    "reports.record": ("RunRecord",),
+    "reports.model.record": ("RunRecord",),
     "support.units": ("SECOND",),
     "systems.database": (
         "Adapter",
@@ -145,7 +145,7 @@ _MODULES = {
     ),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
-    "bench.worlds.services.declare": ("service",),
+    "bench.runtimes.services.declare": ("service",),
     "systems.stores.command": ("Command",),
     "systems.stores.declare": ("store",),
     "systems.stores.http": ("Http",),

@@ -10,7 +10,7 @@ def main() -> None:
         from .support.garbage_collection import loading_modules
 
         with loading_modules():
-            from .bench.cli.hashes import SIMULATING, fix_hashes
+            from .bench.cli.hash_seed import SIMULATING, fix_hashes
 
             fix_hashes(sys.argv[1:])
             from .bench.cli.main import run

@@ -14,7 +14,7 @@ This module does no input or output. A world reports what a program did, and bui
     log.name(Entry(ROOT, "data", file))
     log.write(file, start=0, data=b"abc", size=3)
     disk.finish(disk.mark(log.to_sync(file)))
-    disk = after_kill(disk, "kill", draw)  # nemesis/disk_after_kill.py
+    disk = after_kill(disk, "kill", draw)  # nemesis/injection/disk_after_kill.py
     found = FileLog(NodeStorage(disk, "", sync=lambda: None))  # `tree` may lack the name: ROOT was not synced
 """
 

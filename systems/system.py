@@ -8,7 +8,7 @@ from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import length_of
@@ -290,7 +290,9 @@ class Deployment:
     def __post_init__(self) -> None:
         """Raises UsageError for servers without names."""
         if not isinstance(self.servers, Mapping):
-            raise mistaken("Deployment.servers must map names to constructors, as in {'s1': Server}", self.servers)
+            raise argument_error(
+                "Deployment.servers must map names to constructors, as in {'s1': Server}", self.servers
+            )
 
 
 @dataclass(frozen=True)
@@ -401,16 +403,18 @@ class System:
         given: Any = self.workloads
         workloads = (given,) if isinstance(given, str) else tuple(given) if isinstance(given, Iterable) else (given,)
         if not all(isinstance(each, str) for each in workloads):
-            raise mistaken("`workloads` must be names, such as 'register', or 'my_module:workload' for your own", given)
+            raise argument_error(
+                "`workloads` must be names, such as 'register', or 'my_module:workload' for your own", given
+            )
         object.__setattr__(self, "workloads", workloads)
         declared: dict[str, Any] = dict(self.options or {})
         options = {name: (values,) if isinstance(values, str) else values for name, values in declared.items()}
         object.__setattr__(self, "options", options)
         if not isinstance(self.fault_model, FaultModel):
-            raise mistaken("System.fault_model must be a splitbrain.FaultModel", self.fault_model)
+            raise argument_error("System.fault_model must be a splitbrain.FaultModel", self.fault_model)
         for monitor in self.monitors:
             if not all(hasattr(monitor, name) for name in ("name", "initial", "events", "observe")):
-                raise mistaken("a monitor must have `name`, `initial`, `events` and `observe`", monitor)
+                raise argument_error("a monitor must have `name`, `initial`, `events` and `observe`", monitor)
 
     def level(self, options: Mapping[str, str]) -> str:
         """The isolation level that the system promises with these options. Raises UsageError if it names none."""

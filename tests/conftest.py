@@ -77,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_unconfigure() -> None:
     """End the programs that an interrupted test has left. Some of them would run on for a minute."""
-    from splitbrain.bench.worlds.processes.throttling import tree
+    from splitbrain.bench.runtimes.processes.throttling import tree
 
     for process in tree(os.getpid())[1:]:
         with suppress(ProcessLookupError):
@@ -109,7 +109,7 @@ def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]
     """Gives the programs of a database, or skips the test. Tests marked `servers` run only if `-m` asks for them."""
     from splitbrain import UsageError
     from splitbrain.bench.definition import catalogue
-    from splitbrain.bench.worlds.databases.programs import find
+    from splitbrain.bench.runtimes.adapters.programs import find
     from splitbrain.systems.database import programs_of
 
     def programs(name: str) -> dict[str, str]:

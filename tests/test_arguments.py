@@ -13,7 +13,7 @@ from msgspec.structs import replace
 import splitbrain
 from splitbrain import Budget, ContractError, History, HistoryError, Model, Operation, UsageError, Validity
 from splitbrain.bench.definition import catalogue
-from splitbrain.reports.record import SAME_SEED
+from splitbrain.reports.model.record import SAME_SEED
 
 OWN = dataclasses.replace(catalogue.system("exactly_once"))
 

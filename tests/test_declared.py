@@ -20,8 +20,8 @@ from splitbrain import (
     run,
 )
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.preparation import deploy
-from splitbrain.bench.driving.result import unpromised
+from splitbrain.bench.runner.preparation import deploy
+from splitbrain.bench.runner.run_record import unpromised
 
 numpy = pytest.importorskip("numpy")
 

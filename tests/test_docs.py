@@ -18,10 +18,10 @@ from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
-from splitbrain.nemesis.fault import Moment
-from splitbrain.nemesis.handwritten import load_schedule
+from splitbrain.nemesis.fault import TriggerEvent
+from splitbrain.nemesis.injection.targets import MESSAGES
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.resolve import MESSAGES
+from splitbrain.nemesis.schedule_file import load_schedule
 from splitbrain.nemesis.selection import PATTERNS
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -71,7 +71,7 @@ def test_the_source_names_only_pages_that_exist() -> None:
 
 def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> None:
     text = (ROOT / "docs/reference/faults.md").read_text()
-    for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(Moment)):
+    for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(TriggerEvent)):
         assert f"`{name}`" in text, name
     schedules = re.findall(r"```json\n(.*?)```", text + (ROOT / "nemesis/README.md").read_text(), flags=re.DOTALL)
     for schedule, faults in zip(schedules, (1, 1, 3, 3), strict=True):

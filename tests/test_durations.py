@@ -9,7 +9,7 @@ import pytest
 
 import splitbrain as sb
 from splitbrain import SECOND, Fault, Test, Trigger, UsageError
-from splitbrain.nemesis.handwritten import load_schedule, require_sense
+from splitbrain.nemesis.schedule_file import load_schedule, require_sense
 from splitbrain.support.units import length_of, nanoseconds
 
 KILL = {"family": "kill", "on": "leader", "at": "1s", "lasts": "2s"}

@@ -17,57 +17,58 @@ ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 ORDERS = {
     "": ("errors", "support", *LAYERS),
+    "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
         *(
-            "exits",
-            "aftermath",
+            "exit_codes",
+            "verdict_guard",
             "definition",
             "workloads",
-            "worlds",
+            "runtimes",
             "applications",
-            "directories",
-            "judging",
-            "driving",
-            "allowance",
-            "inquiry",
-            "keeper",
-            "playing",
+            "storage",
+            "checking",
+            "runner",
+            "time_budget",
+            "diagnosis",
+            "run_writer",
+            "execution",
             "traced_rerun",
             "run",
-            "second_failures",
+            "secondary_failures",
             "investigation",
-            "present_date",
+            "date_fallback",
         ),
-        *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
+        *("shrinking", "search", "model_checking", "campaign", "labs", "testing", "web", "cli"),
     ),
-    "bench.campaign": ("running", "counting", "remembering", "showing", "search", "sitting"),
-    "bench.worlds": (
+    "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session"),
+    "bench.runtimes": (
         *(
             "actions",
             "traceback_lines",
             "file_limit",
-            "remedies",
+            "permission_hints",
             "logged_tracebacks",
             "crash",
-            "loops",
-            "world",
+            "nested_loop",
+            "runtime",
             "provenance",
-            "abilities",
+            "capabilities",
             "kind",
         ),
         *("bundle", "assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer", "network_advice"),
-        *("simulated", "local", "databases", "maelstrom", "running", "choice"),
+        *("simulated", "local", "adapters", "maelstrom", "live_cluster", "registry"),
     ),
 }
 """The entries of these packages. Each may import only from entries before it."""
 MAY_LOAD_LATE = {
     "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports."),
     "checkers/verdict.py": ("reports.",),
-    "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.worlds."),
-    "bench/definition/own_files.py": ("bench.applications.",),
+    "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.runtimes."),
+    "bench/definition/user_files.py": ("bench.applications.",),
 }
 """The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
-WORLDS = {"simulated", "local", "databases", "maelstrom", "running"}
+RUNTIMES = {"simulated", "local", "adapters", "maelstrom", "live_cluster"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
 FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support"]
@@ -132,8 +133,8 @@ def test_imports_go_down(package: str) -> None:
     assert not upward
 
 
-def test_no_world_imports_another() -> None:
-    assert not {f"{place} imports {to}" for place, at, to in entries("bench.worlds") if {at, to} <= WORLDS}
+def test_no_runtime_imports_another() -> None:
+    assert not {f"{place} imports {to}" for place, at, to in entries("bench.runtimes") if {at, to} <= RUNTIMES}
 
 
 def test_no_two_folders_import_each_other() -> None:
@@ -158,7 +159,12 @@ def test_no_files_of_histories_import_each_other_in_a_circle() -> None:
 
 def test_nobody_writes_into_a_frozen_object() -> None:
     """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
-    of_foreign_code = ("bench/labs/", "bench/worlds/services/", "bench/worlds/databases/stand_ins", "bench/suites/")
+    of_foreign_code = (
+        "bench/labs/",
+        "bench/runtimes/services/",
+        "bench/runtimes/adapters/driver_stubs",
+        "bench/testing/",
+    )
     through_vars = r"(vars\([\w.]+\)|\.__dict__)(\[[^]]+\] = |\.(update|setdefault|pop)\(| \|= )"
     into_a_history = r"__setattr__\([\w.]*history\b"
     for path in MODULES:

@@ -15,7 +15,7 @@ from seed_search import proves_nothing
 from splitbrain import ClientNode, Deployment, FaultModel, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.simulated import Simulation
 
 ROOT = Path(__file__).parents[1]
 GUIDES = (ROOT / "docs/how-to" / f"{name}.md" for name in ("own-server", "workloads"))
@@ -32,7 +32,7 @@ def called(where: Path, *command: str) -> str:
     """What a command says whose folder is `where`. There is nothing on the path but what is installed."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     environment |= {"COLUMNS": "120", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    environment["PYTEST_PLUGINS"] = "splitbrain.bench.suites.pytest_plugin"
+    environment["PYTEST_PLUGINS"] = "splitbrain.bench.testing.pytest_plugin"
     done = subprocess.run([sys.executable, "-m", *command], capture_output=True, text=True, env=environment, cwd=where)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

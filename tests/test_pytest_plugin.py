@@ -142,8 +142,8 @@ def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> Non
 
         def test_loaded():
             ours = {name for name in sys.modules if name.startswith("splitbrain")}
-            wanted = {"splitbrain.errors", "splitbrain.bench.suites.pytest_plugin", "splitbrain.bench.suites.seeds"}
-            assert ours == {"splitbrain", "splitbrain.bench", "splitbrain.bench.suites", *wanted}
+            wanted = {"splitbrain.errors", "splitbrain.bench.testing.pytest_plugin", "splitbrain.bench.testing.seeds"}
+            assert ours == {"splitbrain", "splitbrain.bench", "splitbrain.bench.testing", *wanted}
         """
     )
     run(pytester).assert_outcomes(passed=1)
@@ -188,7 +188,7 @@ SKIPPING = """
 import unittest
 import pytest
 import splitbrain
-from splitbrain.bench.suites.seeds import inconclusive
+from splitbrain.bench.testing.seeds import inconclusive
 
 def verify(proves):
     if not proves:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.tracer import tracer
+from splitbrain.bench.runtimes.tracer import tracer
 from splitbrain.errors import UsageError
 
 ROOT = Path(__file__).parents[1]
@@ -28,7 +28,7 @@ def test_the_user_learns_why_the_tracer_was_not_built(
 ) -> None:
     build = [sys.executable, "setup.py", "build_ext", "--build-lib", tmp_path, "--build-temp", tmp_path]
     subprocess.run(build, cwd=ROOT, env=os.environ | {"CXX": compiler}, check=True, capture_output=True)
-    monkeypatch.setattr(tracer, "__file__", str(tmp_path / "splitbrain/bench/worlds/tracer/tracer.py"))
+    monkeypatch.setattr(tracer, "__file__", str(tmp_path / "splitbrain/bench/runtimes/tracer/tracer.py"))
     monkeypatch.setattr(tracer, "find_spec", lambda *_: None)
 
     with pytest.raises(UsageError, match=f"installed without its tracer: {reason}"):

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.cli.new import TEMPLATES
-from splitbrain.bench.worlds.tracer.self_test import obstacle
+from splitbrain.bench.runtimes.tracer.self_test import obstacle
 
 DOCS = Path(__file__).parents[1] / "docs"
 TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))

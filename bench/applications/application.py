@@ -15,10 +15,10 @@ from splitbrain.histories.event import Invocation
 from splitbrain.support.units import Duration
 from splitbrain.systems.database import Check, Connection, Database, Group, Program, Site, Unknown
 
-from ..worlds.assertions.files import folder_of
-from ..worlds.assertions.lines import SETUP
-from ..worlds.databases.application_contract import JOB_FILE, QUIET_FILE
-from ..worlds.tracer.simulation import WORKSPACE
+from ..runtimes.adapters.application_contract import JOB_FILE, QUIET_FILE
+from ..runtimes.assertions.files import folder_of
+from ..runtimes.assertions.lines import SETUP
+from ..runtimes.tracer.simulation import WORKSPACE
 from .container import Container, mark
 from .execution import OUTPUT_FOLDER, Ending, execute
 from .service import HEALTH_TIME
@@ -41,7 +41,7 @@ BY_NAME: Final = " (a test reaches a service by its name and its own port, not a
 
 
 @dataclass(frozen=True)
-class Part:
+class DeployedService:
     """A service in a run. `names` are those of its containers. It is ready when it listens at one of its `ports`."""
 
     container: Container
@@ -63,7 +63,7 @@ class Application(Database):
     `disks` has the server on whose disk each named volume lies. `within` is the time that checks have, in seconds.
     """
 
-    parts: Mapping[str, Part]
+    parts: Mapping[str, DeployedService]
     jobs: Mapping[str, Sequence[str]]
     disks: Mapping[str, str]
     template: Template
@@ -154,12 +154,12 @@ class Application(Database):
         """Such a test copes with faults by itself, and retries by itself."""
         return self.follows_antithesis and self.template[name].service != ON_THIS_MACHINE
 
-    def _variables(self, part: Part, name: str, site: Site) -> dict[str, str]:
+    def _variables(self, part: DeployedService, name: str, site: Site) -> dict[str, str]:
         hostname = (part.group and self.groups[part.group].hostname) or name
         quiet = {"ANTITHESIS_STOP_FAULTS": str(STOP_FAULTS)} if self.follows_antithesis else {}
         return part.container.variables(hostname, site.binaries) | quiet
 
-    def _part(self, site: Site) -> Part:
+    def _part(self, site: Site) -> DeployedService:
         return next(part for part in self.parts.values() if part.group == site.group)
 
     def _check(self, name: str, site: Site) -> str:
@@ -168,7 +168,7 @@ class Application(Database):
             raise ContractError(f"missing program: {ending.missing}")
         return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
 
-    def _healthy_for(self, part: Part, site: Site) -> float:
+    def _healthy_for(self, part: DeployedService, site: Site) -> float:
         """The seconds since its health check passed. Raises Unknown until it has."""
         container, passed = part.container, mark(site.name, "healthy")
         if not passed.exists():

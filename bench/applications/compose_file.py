@@ -20,10 +20,10 @@ from splitbrain.systems.running.compose import EXTENSION, split_extension
 from splitbrain.systems.running.engine import output_of
 from splitbrain.systems.running.settings import read_text
 
-from .documents import documents_in, files_of, merged
+from .compose_merge import documents_in, files_of, merged
 from .keys import ONLY_BY_COMPOSE, Variables, converted
-from .obstacles import WITHOUT, Obstacles
 from .service import Service, environment_of, service_of
+from .setup_errors import WITHOUT, Obstacles
 from .variables import defined_in, filled
 
 CLUSTER_KEYS: Final = "splitbrain.systems.running.description:known_keys"

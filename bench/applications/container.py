@@ -10,8 +10,8 @@ from typing import Final
 
 from splitbrain.errors import ContractError, UsageError
 
-from ..worlds.tracer.environment import FIXED, SEARCH_PATHS, of_program
-from ..worlds.tracer.simulation import WORKSPACE
+from ..runtimes.tracer.environment import FIXED, SEARCH_PATHS, of_program
+from ..runtimes.tracer.simulation import WORKSPACE
 from .image import Image
 from .layers import inside
 from .mounts import OWN, Mount, file_name, mounts_of

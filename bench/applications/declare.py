@@ -16,19 +16,19 @@ from splitbrain.systems.running.clients import client_named
 from splitbrain.systems.system import System, Tolerance
 
 from ..definition.catalogue import INCLUDED, TESTS
-from ..worlds.databases.backend import CLIENTS
-from .application import Application, Part
+from ..runtimes.adapters.backend import CLIENTS
+from .application import Application, DeployedService
 from .archives import spellings_of
 from .bundled_client import WithBundledClient, client_for
 from .compose_file import Project, at_key, read
+from .compose_merge import OVERRIDES
 from .container import Container, container_of
-from .documents import OVERRIDES
 from .image import Image
+from .image_fallbacks import program_of, stand_in
 from .image_store import stored
 from .mounts import bound_below, disks_of
-from .obstacles import WITHOUT
 from .service import Service
-from .stand_ins import program_of, stand_in
+from .setup_errors import WITHOUT
 from .templates import (
     EVENTUALLY,
     FINALLY,
@@ -172,14 +172,14 @@ def _system(found: _Found, application: Application, notes: Iterable[str] = (), 
 def _application(found: _Found, template: Template) -> Application:
     services = found.project.services
     needed = {name for each in services.values() for name in each.needs}
-    parts = {ON_THIS_MACHINE: Part(found.containers[ON_THIS_MACHINE], ["tests+"])}
+    parts = {ON_THIS_MACHINE: DeployedService(found.containers[ON_THIS_MACHINE], ["tests+"])}
     groups: dict[str, Group] = {}
     jobs: dict[str, list[str]] = {"": []}
     turn: list[str] = []  # the services that start together
     for name, service in services.items():
         container, image, numbers = found.containers[name], found.images[name], range(1, service.replicas + 1)
         if service.runs_once:
-            parts[name] = Part(
+            parts[name] = DeployedService(
                 container,
                 [f"{name}+{each}" for each in numbers],
                 is_repeated=service.restart != "no",
@@ -191,7 +191,7 @@ def _application(found: _Found, template: Template) -> Application:
         is_server = image.server or (name in needed and service.build is None)
         group = _group_name(name, services)
         ports = service.ports or (image.ports if is_server else ())
-        parts[name] = Part(container, [server_name(group, each) for each in numbers], ports, group)
+        parts[name] = DeployedService(container, [server_name(group, each) for each in numbers], ports, group)
         jobs[group], jobs[""] = jobs[""], []
         waits = bool(jobs[group]) or any(each in service.needs for each in turn)
         turn = [name] if waits else [*turn, name]

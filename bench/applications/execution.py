@@ -16,10 +16,10 @@ from typing import Final
 
 from splitbrain.support.linux import pidfd_open
 
-from ..worlds.assertions.files import VARIABLE
-from ..worlds.assertions.lines import ASSERTION
-from ..worlds.databases.application_contract import CUT_SHORT
-from ..worlds.tracer.simulation import WORKSPACE
+from ..runtimes.adapters.application_contract import CUT_SHORT
+from ..runtimes.assertions.files import VARIABLE
+from ..runtimes.assertions.lines import ASSERTION
+from ..runtimes.tracer.simulation import WORKSPACE
 
 OUTPUT_FOLDER: Final = "ANTITHESIS_OUTPUT_DIR"
 """Programs without an SDK write their assertions to the file sdk.jsonl in this folder."""

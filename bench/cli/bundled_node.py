@@ -20,15 +20,15 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import System
 
-from ..worlds.local.boot import codec_of
-from ..worlds.local.disk import FileDisk
-from ..worlds.local.node import Links, LocalNode
-from ..worlds.maelstrom.operations import RequestedOperation, failure, operations_of, reply_of
-from ..worlds.maelstrom.requests import Body
-from ..worlds.maelstrom.services import error
-from ..worlds.nodes.clock import MonotonicClock
-from ..worlds.nodes.host import Host
-from ..worlds.processes.networks.wires import Place
+from ..runtimes.local.boot import codec_of
+from ..runtimes.local.disk import FileDisk
+from ..runtimes.local.node import Links, LocalNode
+from ..runtimes.maelstrom.operations import RequestedOperation, failure, operations_of, reply_of
+from ..runtimes.maelstrom.requests import Body
+from ..runtimes.maelstrom.services import error
+from ..runtimes.nodes.clock import MonotonicClock
+from ..runtimes.nodes.host import Host
+from ..runtimes.processes.networks.framing import SocketAddress
 
 CLIENTS: Final = 50
 """How many requests a process works on at once."""
@@ -62,7 +62,7 @@ class _Way:
     def __init__(self, send: Callable[[bytes], None]) -> None:
         self.send = send
 
-    def goes_to(self, place: Place) -> None:
+    def goes_to(self, place: SocketAddress) -> None:
         """Do nothing: the other node is found by its name."""
 
     def close(self) -> None:

@@ -13,43 +13,43 @@ from msgspec.structs import replace
 
 from splitbrain import __version__
 from splitbrain.errors import RunDirectoryError, UsageError
-from splitbrain.reports.digest import command_line
-from splitbrain.reports.overview import render_overview
-from splitbrain.reports.summary import Line
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.html.campaign_page import render_overview
+from splitbrain.reports.terminal.brief import command_line
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
-from ..campaign.counting.examples import Keeping, stored_at
-from ..campaign.counting.tally import Tally
-from ..campaign.remembering.memory import CAUSES, Memory, as_text
-from ..campaign.remembering.night import Night
-from ..campaign.remembering.nights import prune, recall
-from ..campaign.remembering.triage import Triage, triage_of
-from ..campaign.running.bundling import Bundler
-from ..campaign.running.code_version import changes, code_of, names_of
-from ..campaign.running.early_verdicts import EarlyVerdicts
-from ..campaign.running.inventory import require_runnable
-from ..campaign.running.job import Job
-from ..campaign.running.plan import CampaignPlan
-from ..campaign.running.pool import Limits, Pool
-from ..campaign.running.search_jobs import SearchJobs
-from ..campaign.running.store import PAGE, ROWS, About, Store, campaigns, create, read_about, read_inputs
-from ..campaign.showing import words
-from ..campaign.showing.junit import junit as junit_of
-from ..campaign.showing.markdown import markdown as markdown_of
-from ..campaign.showing.page import overview, redirect_to
-from ..campaign.sitting import Sitting
+from ..campaign.execution.bundling import Bundler
+from ..campaign.execution.code_version import changes, code_of, names_of
+from ..campaign.execution.early_verdicts import EarlyVerdicts
+from ..campaign.execution.inventory import require_runnable
+from ..campaign.execution.job import Job
+from ..campaign.execution.plan import CampaignPlan
+from ..campaign.execution.pool import Limits, Pool
+from ..campaign.execution.search_jobs import SearchJobs
+from ..campaign.execution.store import PAGE, ROWS, CampaignMetadata, Store, campaigns, create, read_about, read_inputs
+from ..campaign.grouping.examples import ExampleSaver, stored_at
+from ..campaign.grouping.tally import Tally
+from ..campaign.output import terminal
+from ..campaign.output.junit import junit as junit_of
+from ..campaign.output.markdown import markdown as markdown_of
+from ..campaign.output.page import overview, redirect_to
+from ..campaign.session import CampaignSession
+from ..campaign.tracking.campaign_run import CampaignRun
+from ..campaign.tracking.failure_db import CAUSES, FailureDatabase, as_text
+from ..campaign.tracking.retention import load_failure_db, prune
+from ..campaign.tracking.triage import Triage, triage_of
 from ..definition import catalogue
 from ..definition.dates import SEEDED
 from ..definition.input_files import current_hashes
-from ..directories.directory import explained, link_latest
-from ..directories.stored_bundles import prune_bundles, store_bundle
-from ..driving.replay_command import replay_command
-from ..exits import BAD_INPUT, NOT_A_PASS, worst
-from ..worlds.choice import kind_of_test
-from ..worlds.provenance import changed_files
+from ..exit_codes import BAD_INPUT, NOT_A_PASS, worst
+from ..runner.replay_command import replay_command
+from ..runtimes.provenance import changed_files
+from ..runtimes.registry import runtime_kind_for
+from ..storage.run_directory import link_latest, wrap_os_errors
+from ..storage.stored_bundles import prune_bundles, store_bundle
 from . import completion
 from .campaign_file import Contents, of_tests, read
 from .commands import keep_failing
@@ -60,12 +60,12 @@ from .json_output import Document, Output, absent_document, json_option, path_of
 from .option_types import length, number, size
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
-from .run_options import Requested, run_options
+from .run_options import RunOptions, run_options
 from .terminal import Status, announce, show, shown_path
 from .verbosity import verbosity, verbosity_options
 
 if TYPE_CHECKING:
-    from ..campaign.running.dask_pool import Cluster
+    from ..campaign.execution.dask_pool import Cluster
 
 SEEDS: Final = 100
 """How many each test gets if nothing is said."""
@@ -134,7 +134,7 @@ def command(
     test_time: int,
     test_memory: int,
     shrink_seconds: float,
-    requested: Requested,
+    requested: RunOptions,
     runs_dir: Path,
     **more: int | None,
 ) -> Output:
@@ -162,10 +162,12 @@ def command(
     if resume and not earlier:
         raise UsageError(f"no campaign named {name} in {runs_dir}: omit --resume to start one")
     resumed = earlier.pop() if resume else None
-    before = recall(earlier, _note)
+    before = load_failure_db(earlier, _note)
     if not wanted.has_seed:
         plan = plan.from_seed(_first_seed(plan, resumed, before))
-    about = About(name=name, plan=plan, provenance=code_of(plan.tests), names=names_of(plan.tests), known=wanted.known)
+    about = CampaignMetadata(
+        name=name, plan=plan, provenance=code_of(plan.tests), names=names_of(plan.tests), known=wanted.known
+    )
     if resumed is not None:
         _require_same(resumed, about)
     limits = Limits(test_time / SECOND, test_memory)
@@ -179,7 +181,7 @@ def command(
             f"{at_once} in parallel" if at_once > 1 else "one at a time",
         )
     else:
-        from ..campaign.running.dask_pool import Cluster as Dask  # which few have
+        from ..campaign.execution.dask_pool import Cluster as Dask  # which few have
 
         patience = min(wait_for_workers, time_for or wait_for_workers) / SECOND
         bundle = (bundler or Bundler(plan.tests, limits, _note)).bundle
@@ -190,22 +192,22 @@ def command(
     if bundler is not None:  # A campaign that is killed needs it too.
         store_bundle(runs_dir, bundler.bundle)
     with Store(directory) as store:
-        with explained(directory / CAUSES):
+        with wrap_os_errors(directory / CAUSES):
             (directory / CAUSES).unlink(missing_ok=True)  # If this sitting is killed, the file is out of date.
-        night = Night(directory, about, before, keep).read()
+        night = CampaignRun(directory, about, before, keep).read()
         tally = night.tally
         keep_failing(lambda: tally.failures)
-        sitting = Sitting(
+        sitting = CampaignSession(
             night,
             store,
-            Keeping(directory, plan, tally, keep, shrink_seconds, at_once),
+            ExampleSaver(directory, plan, tally, keep, shrink_seconds, at_once),
             search,
             max_failures,
             early,
             status,
         )
         announce(sitting.beginning(where))
-        for note in sorted({kind_of_test(each.test).machine_note() for each in plan.tests} - {""}):
+        for note in sorted({runtime_kind_for(each.test).machine_note() for each in plan.tests} - {""}):
             announce(f"note: {note}")
         with executor, sitting.shown():
             interrupted = sitting.run(executor)
@@ -220,8 +222,8 @@ def command(
             except (UsageError, RunDirectoryError) as error:
                 _note(f"the stored bundle may be incomplete: {error}")
         prune_bundles(runs_dir)
-        show([Line(""), *words.summary(triage)] if verbosity() == "verbose" else [*words.digest(triage)])
-        spent = words.time_spent(sitting.seconds, sitting.keeping_seconds, shrinks=bool(shrink_seconds))
+        show([Line(""), *terminal.summary(triage)] if verbosity() == "verbose" else [*terminal.digest(triage)])
+        spent = terminal.time_spent(sitting.seconds, sitting.keeping_seconds, shrinks=bool(shrink_seconds))
         page = directory / PAGE
         content = partial(overview, directory, plan, triage, spent, _origin(about), sitting.shrinking)
         reported = written(page, lambda: render_overview(content()))
@@ -248,7 +250,7 @@ def command(
             ]
         )
         codes.append(NOT_A_PASS)
-    verdict = words.verdict_line(triage, spent)
+    verdict = terminal.verdict_line(triage, spent)
     if reported and verbosity() != "verbose":
         show([verdict, command_line("Inspect", replay_command(directory, "show"))])
     else:
@@ -280,7 +282,7 @@ def _document(directory: Path, plan: CampaignPlan, triage: Triage, interrupted: 
     }
 
 
-def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Contents:
+def _wanted(what: tuple[str, ...], requested: RunOptions, seed: int | None) -> Contents:
     """The tests that the user requests, by a file or by options."""
     files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
@@ -294,7 +296,7 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
     return read(Path(files[0]), {name: context.params[name] for name in given})
 
 
-def _first_seed(plan: CampaignPlan, resumed: Path | None, before: Memory) -> int:
+def _first_seed(plan: CampaignPlan, resumed: Path | None, before: FailureDatabase) -> int:
     """The first seed, if the user gave none. A campaign of a given length goes on after the seeds of the last one."""
     if resumed is not None:
         return read_about(resumed).plan.tests[0].test.seed
@@ -313,7 +315,7 @@ def _name(text: str) -> str:
     return re.sub(r"[^\w.+-]", "_", text).lstrip(".") or "campaign"
 
 
-def _require_same(directory: Path, now: About) -> None:
+def _require_same(directory: Path, now: CampaignMetadata) -> None:
     """Raises UsageError if going on would mix results that have nothing to do with each other."""
     before = read_about(directory)
     for version in {each.splitbrain for each in before.provenance.values()} - {__version__}:
@@ -332,7 +334,7 @@ def _without_fixed(plan: CampaignPlan) -> list[Job]:
     return [replace(job, fixed=(), test=replace(job.test, date=SEEDED)) for job in plan.tests]
 
 
-def _origin(about: About) -> str:
+def _origin(about: CampaignMetadata) -> str:
     """The code that ran the tests, in words."""
     ours = next(iter(about.provenance.values()))
     commit = "".join(f", {name} commit {commit}" for name, commit in ours.commits.items())

@@ -12,10 +12,10 @@ import click
 
 from splitbrain.errors import SplitbrainError, UsageError
 
-from ..campaign.running.job import Job
+from ..campaign.execution.job import Job
 from .former_names import RENAMED
 from .option_types import duration
-from .run_options import Requested, run_options
+from .run_options import RunOptions, run_options
 
 SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN = "system", "tests", "seed", "seeds", "for", "known"
 OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
@@ -134,7 +134,7 @@ def _is_command_line_option(name: str) -> bool:
     return context is not None and any(f"--{name}" in option.opts for option in context.command.params)
 
 
-def _requested(words: list[str], overrides: Mapping[str, Any]) -> Requested:
+def _requested(words: list[str], overrides: Mapping[str, Any]) -> RunOptions:
     """The options of the file, as words, with the overrides. `-o a=1` replaces only the option `a` of a system."""
     with of_tests.make_context("campaign", words) as context:
         for name in context.params.keys() & overrides.keys():
@@ -143,7 +143,7 @@ def _requested(words: list[str], overrides: Mapping[str, Any]) -> Requested:
                 replaced = set(map(_name_in, value))
                 value = (*(pair for pair in context.params[name] if _name_in(pair) not in replaced), *value)
             context.params[name] = value
-        requested: Requested = of_tests.invoke(context)
+        requested: RunOptions = of_tests.invoke(context)
     return requested
 
 
@@ -173,7 +173,7 @@ def _number(table: Mapping[str, Any], name: str, least: int) -> int:
 
 @click.command(add_help_option=False)
 @run_options
-def of_tests(requested: Requested) -> Requested:
+def of_tests(requested: RunOptions) -> RunOptions:
     """The options that say what a test is, apart from any command."""
     return requested
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 import click
 
 from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
-from splitbrain.checkers.linearizability.engines.table import BY_NAME
+from splitbrain.checkers.linearizability.engines.registry import BY_NAME
 from splitbrain.checkers.models import NAMES
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.formats.detect import FORMATS
@@ -132,7 +132,7 @@ def _located(path: str, runs: str) -> str:
         return path
     from pathlib import Path  # A check of a file does without these modules.
 
-    from ..directories.directory import find_run
+    from ..storage.run_directory import find_run
     from .terminal import shown_path
 
     try:

@@ -9,16 +9,16 @@ import msgspec
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import RunDirectoryError
-from splitbrain.histories.reading import Reading, command_line
-from splitbrain.reports.clients import client_names, names_in_file, renamed
-from splitbrain.reports.names import verdict_label, verdict_name
-from splitbrain.reports.summary import TONES, Line
-from splitbrain.reports.words import counted, printable
+from splitbrain.histories.field_mapping import FieldMapping, command_line
+from splitbrain.reports.formatting.clients import client_names, names_in_file, renamed
+from splitbrain.reports.formatting.labels import verdict_label, verdict_name
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.terminal.verbose import TONES, Line
 from splitbrain.support import output_file
 
-from ..judging.checker_choice import assumed
-from ..judging.grades import beyond
-from ..judging.judge import CheckResult
+from ..checking.check_history import CheckResult
+from ..checking.checker_choice import assumed
+from ..checking.grades import beyond
 from .verbosity import verbosity
 
 _Said = TypeVar("_Said")
@@ -41,14 +41,14 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
-        from splitbrain.reports.explain import explanations
+        from splitbrain.reports.counterexample.explain import explanations
 
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
             found += [f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest]
             ends.append(len(found))
     if verbosity() != "verbose" and ends[1:]:
-        found[ends[0] :] = [f"… and {counted(len(ends) - 1, 'more violation')}: run with -v"]
+        found[ends[0] :] = [f"… and {pluralize(len(ends) - 1, 'more violation')}: run with -v"]
     if not found and checked.sentence != first.sentence:
         found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
     found += _named_rows(checked)
@@ -91,7 +91,7 @@ def read_as(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
     ]
 
 
-def _as_data(reading: Reading) -> Mapping[str, object]:
+def _as_data(reading: FieldMapping) -> Mapping[str, object]:
     questions = [
         {"subject": each.subject, "choices": {label: command_line(options) for label, options in each.choices.items()}}
         for each in reading.questions
@@ -104,7 +104,7 @@ def _named_rows(checked: CheckResult) -> list[str]:
     bare = [each for each in checked.verdicts if each.validity is Validity.INVALID and not each.evidence]
     if not bare:
         return []
-    from splitbrain.reports.explain import named_rows
+    from splitbrain.reports.counterexample.explain import named_rows
 
     return [row for verdict in bare for row in named_rows(verdict, checked.choice.history, checked.began)]
 
@@ -140,7 +140,7 @@ def hint(model: str) -> str:
 def to_json(checked: CheckResult) -> str:
     """The results for a history, as one JSON object in one line."""
     from splitbrain.checkers.consistency.grading import as_data
-    from splitbrain.reports.explain import explain
+    from splitbrain.reports.counterexample.explain import explain
 
     verdicts = checked.verdicts
     first = next((verdict for verdict in verdicts if verdict.validity is not Validity.VALID), verdicts[0])
@@ -180,7 +180,7 @@ def to_json(checked: CheckResult) -> str:
 
 def write_report(checked: CheckResult, report: str) -> None:
     """Write the page: the evidence, a timeline, latencies. Raises RunDirectoryError if that cannot be."""
-    from splitbrain.reports.page import render_check
+    from splitbrain.reports.html.run_page import render_check
 
     facts = [("checked by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:

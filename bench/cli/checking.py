@@ -12,16 +12,16 @@ from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.models import NAMES, Model
 from splitbrain.checkers.models.operation_names import parse_names
 from splitbrain.errors import ContractError, HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.histories.field_mapping import require_effect
 from splitbrain.histories.initial import parse as parse_initial
-from splitbrain.histories.reading import require_effect
-from splitbrain.reports.words import printable, printable_json
+from splitbrain.reports.formatting.text import printable, printable_json
 from splitbrain.support.garbage_collection import rare_collections
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.interrupts import INTERRUPTS
 from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 
-from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
-from ..judging.checker_choice import level_named, model_named
-from ..judging.judge import Asked, CheckResult, judge
+from ..checking.check_history import CheckOptions, CheckResult, check_history
+from ..checking.checker_choice import level_named, model_named
+from ..exit_codes import BAD_INPUT, NOT_A_PASS, exit_code_for, worst
 from .check_output import choices, details, headline, read_as, to_json, write_report
 from .histories import have_one_client_each, histories, judged_alone, parts, passed_over
 from .output import echo
@@ -71,9 +71,11 @@ def check_paths(
     unused: list[set[tuple[str, str]]] = []
     needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
-    def asked_for(name: str) -> Asked:
+    def asked_for(name: str) -> CheckOptions:
         words, is_shared = (",".join(fields), ",".join(answers)), len(found) > 1 and not join
-        return Asked(_model_for(name, by_pattern), by, format, engine, names, *words, is_shared, initial, level=usual)
+        return CheckOptions(
+            _model_for(name, by_pattern), by, format, engine, names, *words, is_shared, initial, level=usual
+        )
 
     try:
         checks = _checks(found, paths, join, asked_for, budget, codes)
@@ -85,7 +87,7 @@ def check_paths(
                 with memory_reserve(), _blaming(asked.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
                     for checked in _told(stages, as_json, again, alone=len(checks) == 1):
-                        codes[-1] = of_grade(checked.grade)
+                        codes[-1] = exit_code_for(checked.grade)
             except MemoryError:
                 code = _refuse(name, HistoryError(OUT_OF_MEMORY))
                 codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # a verdict that was printed stays
@@ -123,16 +125,19 @@ def _checks(
     found: Sequence[tuple[str, str]],
     paths: Sequence[str],
     join: bool | None,
-    asked_for: Callable[[str], Asked],
+    asked_for: Callable[[str], CheckOptions],
     budget: Budget,
     codes: list[int],
 ) -> list[_Check]:
     """A check for each file, or one for several that are, or may be, parts of a history. Doubts add to `codes`."""
-    checks = [(file, _Check(name, [name], partial(judge, file, asked_for(name), budget, name))) for name, file in found]
+    checks = [
+        (file, _Check(name, [name], partial(check_history, file, asked_for(name), budget, name)))
+        for name, file in found
+    ]
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
         return [check for _, check in checks]
-    from ..judging.joined_files import groups_among, judge_joined, name_of, question_about
+    from ..checking.joined_files import groups_among, judge_joined, name_of, question_about
 
     if join:
         return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, asked_for(files[0]), budget))]
@@ -172,7 +177,7 @@ def _blaming(model: Model | None) -> Iterator[None]:
 
 
 def _again(
-    arguments: Sequence[str], asked: Asked, models: Sequence[str], level: str | None, workload: str | None
+    arguments: Sequence[str], asked: CheckOptions, models: Sequence[str], level: str | None, workload: str | None
 ) -> list[str]:
     """The words of the command that judges this history again; the answer to a question is added to them."""
     given = [("model", each) for each in models] + [("f", "=".join(each)) for each in asked.names.items()]
@@ -196,7 +201,7 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
         echo(printable_json(to_json(checked)))
         yield checked
     elif alone:
-        with PRESSES.held():
+        with INTERRUPTS.held():
             show([headline(first), *choices(first, again)])
             yield first
         checked = [first, *stages][-1]
@@ -205,7 +210,7 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
         yield checked
     else:
         checked = next(stages, first)  # Its one line tells no more than the name of what is wrong.
-        with PRESSES.held():
+        with INTERRUPTS.held():
             show([headline(checked), *choices(checked, again), *read_as(checked, briefly=True)])
             yield checked
 

@@ -5,9 +5,9 @@ from importlib.util import find_spec
 
 import click
 
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 
-from ..exits import NOT_A_PASS
+from ..exit_codes import NOT_A_PASS
 
 
 @click.command()
@@ -29,8 +29,8 @@ def command(forget: bool) -> int:
 
 def _restore_clusters(forget: bool) -> list[bool]:
     """For each run on a cluster that was not restored, whether nothing is left of it now."""
-    from ..worlds.running.cleaning import restore
-    from ..worlds.running.ledger import abandoned
+    from ..runtimes.live_cluster.cleaning import restore
+    from ..runtimes.live_cluster.undo_log import abandoned
 
     restored = []
     for ledger in abandoned():
@@ -45,7 +45,7 @@ def _restore_clusters(forget: bool) -> list[bool]:
 
 
 def _remove_workspaces() -> bool:
-    from ..worlds.processes.workspace import clean
+    from ..runtimes.processes.workspace import clean
 
     removed = clean()
     if removed.workspaces:

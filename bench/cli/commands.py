@@ -10,8 +10,8 @@ from splitbrain import __version__
 from splitbrain.support.garbage_collection import loading_modules
 from splitbrain.support.loading import resolve
 
-from ..aftermath import Aftermath
-from ..exits import BAD_INPUT, INVALID
+from ..exit_codes import BAD_INPUT, INVALID
+from ..verdict_guard import VerdictGuard
 from .help import write_examples
 from .output import echo
 from .project_defaults import defaults_for
@@ -109,9 +109,9 @@ def cli() -> None:
 def dispatch(arguments: Sequence[str]) -> int:
     """Parse the arguments, run their command, and return its exit code."""
     witnesses: list[Callable[[], object]] = []
-    with Aftermath("the command", lambda: any(has_failed() for has_failed in witnesses)) as aftermath:
+    with VerdictGuard("the command", lambda: any(has_failed() for has_failed in witnesses)) as aftermath:
         return _exit_code(arguments, witnesses)
-    from splitbrain.reports.words import printable  # Most commands end without it.
+    from splitbrain.reports.formatting.text import printable  # Most commands end without it.
 
     with suppress(OSError):
         echo(f"splitbrain: {printable(aftermath.notes[0])}", err=True)

@@ -8,15 +8,15 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.nemesis.fault import Fault
-from splitbrain.reports.digest import pass_lines
-from splitbrain.reports.summary import Line, headline
+from splitbrain.reports.terminal.brief import pass_lines
+from splitbrain.reports.terminal.verbose import Line, headline
 from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
-from ..directories.directory import link_latest
-from ..driving.replay_command import replay_command
-from ..exits import OWN_ERROR, VALID
+from ..exit_codes import OWN_ERROR, VALID
 from ..run import Recording, run
+from ..runner.replay_command import replay_command
+from ..storage.run_directory import link_latest
 from .common_options import runs_dir
 from .run_output import run_and_show
 from .terminal import show

@@ -11,9 +11,12 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.names import group_name, shown_facts, verdict_name
-from splitbrain.reports.record import EXACT_REPLAY, NO_PROMISE, RunRecord
-from splitbrain.reports.summary import (
+from splitbrain.reports.events.schema import Trace
+from splitbrain.reports.formatting.labels import group_name, shown_facts, verdict_name
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
+from splitbrain.reports.terminal.event_table import conclusion_lines
+from splitbrain.reports.terminal.verbose import (
     Line,
     event_lines,
     finding_lines,
@@ -26,30 +29,26 @@ from splitbrain.reports.summary import (
     violation_lines,
 )
 from splitbrain.reports.trace.listing import Filter, listing
-from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.trace.storage import read_trace
-from splitbrain.reports.trace.table import conclusion_lines
-from splitbrain.reports.words import counted, printable
 from splitbrain.support.units import MILLISECOND
 
-from ..aftermath import Aftermath
-from ..allowance import Allowance, OutOfTime
+from ..checking.stages import check_in_stages
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import Results, read_cost, read_results
-from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
-from ..driving.preparation import provenance_of, resolve
-from ..driving.replay_command import replay_command
-from ..exits import INVALID, of_grade
-from ..inquiry.divergence import Observed, divergence
-from ..judging.stages import judging
-from ..keeper import results_of
+from ..diagnosis.divergence import RunObservation, divergence
+from ..exit_codes import INVALID, exit_code_for
 from ..run import RunResult
-from ..second_failures import kept_second_failures
+from ..run_writer import results_of
+from ..runner.preparation import provenance_of, resolve
+from ..runner.replay_command import replay_command
+from ..runtimes.provenance import differences, host_changes
+from ..runtimes.registry import runtime_kind_for
+from ..secondary_failures import kept_second_failures
 from ..shrinking.checkpoint import read_checkpoint
-from ..worlds.choice import kind_of_test
-from ..worlds.provenance import differences, host_changes
-from .chosen_run import choose_run
+from ..storage.file_names import HISTORY, REPORT, RESULTS, SHRUNK_DIR
+from ..storage.run_directory import Results, read_cost, read_results
+from ..time_budget import OutOfTime, TimeBudget
+from ..verdict_guard import VerdictGuard
 from .common_options import runs_dir, shrinking
 from .foreign_runs import inspecting
 from .help import Command
@@ -57,6 +56,7 @@ from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import length
 from .recorded_runs import recorded_here, repeated, use_recorded_isolation, with_present_command
+from .run_argument import choose_run
 from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
@@ -133,7 +133,7 @@ def explain_run(
     use_recorded_isolation(path)
     results = with_present_command(_results(path, test), path)
     smallest, remarks = _smallest(path), list[Line]()
-    can_rerun = catalogue.may_load() and kind_of_test(test).repeatable
+    can_rerun = catalogue.may_load() and runtime_kind_for(test).repeatable
     can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
@@ -153,7 +153,7 @@ def explain_run(
     if is_shown:
         show_run([Line("")])
     if will_shrink:
-        with Aftermath("shrinking") as aftermath:
+        with VerdictGuard("shrinking") as aftermath:
             remarks, differs = _shrink(path, test, results, shrink_seconds, result)
             results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
         remarks += (Line(f"note: {text}", "unsure") for text in aftermath.notes)
@@ -162,18 +162,18 @@ def explain_run(
     elif can_shrink and shrink_seconds and not _is_finished(path):
         remarks.append(shrink_hint(test, path, is_begun=smallest is not None))
     (show if is_shown else show_run)([*remarks, *kept_second_failures(path)])
-    return of_grade(results.record.grade), lambda: run_document(test, path, results, smallest)
+    return exit_code_for(results.record.grade), lambda: run_document(test, path, results, smallest)
 
 
 def _smallest(path: Path) -> Results | None:
-    results = read_results(path / SMALLEST)
-    return results and with_present_command(results, path / SMALLEST)
+    results = read_results(path / SHRUNK_DIR)
+    return results and with_present_command(results, path / SHRUNK_DIR)
 
 
 def _is_finished(path: Path) -> bool:
     """Whether shrinking has come to its end. Releases up to 0.6 have stored only the smallest run."""
     checkpoint = read_checkpoint(path)
-    return checkpoint.finished if checkpoint.seconds else read_results(path / SMALLEST) is not None
+    return checkpoint.finished if checkpoint.seconds else read_results(path / SHRUNK_DIR) is not None
 
 
 def _is_worth_shrinking(path: Path, seconds: float) -> bool:
@@ -196,7 +196,7 @@ def _results(path: Path, test: Test) -> Results:
     except SplitbrainError as error:
         click.echo(printable(f"note: the counterexample is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")
-    *_, judged = judging(history, checkers, budget_of(None), requested=True)
+    *_, judged = check_in_stages(history, checkers, budget_of(None), requested=True)
     return results_of(results.record, history, judged.verdicts)
 
 
@@ -204,7 +204,7 @@ def _shrink(
     path: Path, test: Test, results: Results, seconds: float, result: RunResult | None
 ) -> tuple[list[Line], bool]:
     """Repeat the run, and shrink it if the repeat is equal. Returns remarks, and whether the repeat has differed."""
-    allowance = Allowance(seconds)
+    allowance = TimeBudget(seconds)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         if result is not None and _is_reproduced(result, results):
             return shrunk(result, path, allowance, progress)[1], False
@@ -236,7 +236,7 @@ def _how_it_differs(path: Path, repeat: RunResult) -> str:
     recorded, current = recorded_here(path).provenance, provenance_of(repeat.test)
     what = f"a rerun behaved differently (verdict: {verdict_name(repeat.record.grade)})."
     causes = [*differences(recorded, current), *host_changes(recorded, current)]
-    where = divergence(Observed.stored(path), Observed(repeat.history.operations), causes)
+    where = divergence(RunObservation.stored(path), RunObservation(repeat.history.operations), causes)
     return " ".join((what, *where, f"`{replay_command(path)}` shows more."))
 
 
@@ -244,11 +244,11 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     shown = smallest or results
     yield headline(shown.record)
     if shown.size != results.size:
-        operations = counted(results.size.operations, "operation")
+        operations = pluralize(results.size.operations, "operation")
         yield Line(f"Original run: {operations}, including any warm-up, recovery checks and final reads", "strong")
     yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
-    if of_grade(shown.record.grade) != INVALID:
+    if exit_code_for(shown.record.grade) != INVALID:
         yield from _without_violation(path, shown.record, lists_events=wanted != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
         if wanted is not None and wanted != KEY_EVENTS:
@@ -264,7 +264,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
         if wanted is None:
             yield from story_lines(shown.record, table_width())
         else:
-            yield from _events(path / SMALLEST if smallest else path, shown.record, wanted)
+            yield from _events(path / SHRUNK_DIR if smallest else path, shown.record, wanted)
     yield Line("")
     yield Line(f"{shown.record.command_label}:", "dim")
     yield Line(f"  {shown.record.command}", "command")
@@ -280,7 +280,7 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
         return
     yield Line("No violation was found, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
-        yield Line(f"Tested: {counted(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")
+        yield Line(f"Tested: {pluralize(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")
         if record.effects:
             yield Line(f"Faults with an effect: {record.tested.families or 'none'}")
     if not lists_events:

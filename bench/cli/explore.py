@@ -9,21 +9,21 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
-from splitbrain.reports.summary import Line
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import link_latest, place
-from ..driving.driver import Progress
-from ..driving.replay_command import replay_command
-from ..exits import INVALID, NOT_A_PASS, VALID
-from ..exploring.exploration import Strategy, explore
-from ..exploring.problem import Bounds, Problem
-from ..exploring.traces import as_test, described
+from ..exit_codes import INVALID, NOT_A_PASS, VALID
+from ..model_checking.exploration import Strategy, explore
+from ..model_checking.problem import Bounds, Problem
+from ..model_checking.traces import as_test, described
 from ..run import Recording
-from ..shrinking.emit import emitted
+from ..runner.main_loop import Progress
+from ..runner.replay_command import replay_command
+from ..shrinking.regression_test import emitted
+from ..storage.run_directory import link_latest, run_path
 from . import completion, former_names
 from .common_options import runs_dir
 from .help import Command
@@ -141,7 +141,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
         return VALID if explored.verdict == "exhausted" else NOT_A_PASS
     show([Line("")])
     test = as_test(explored.failed)
-    where = place(runs, CAMPAIGN, test)
+    where = run_path(runs, CAMPAIGN, test)
     recording = Recording(None, replay_command(where))
     result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)

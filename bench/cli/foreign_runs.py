@@ -15,10 +15,10 @@ from pathlib import Path
 from splitbrain.systems.running.names import is_cluster, is_url
 
 from ..definition import catalogue
-from ..definition.own_files import is_in_project
 from ..definition.project import project_root
-from ..directories.directory import read_recorded
-from ..directories.names import SMALLEST, TEST
+from ..definition.user_files import is_in_project
+from ..storage.file_names import SHRUNK_DIR, TEST
+from ..storage.run_directory import read_recorded
 from .recorded_runs import original_directory
 
 
@@ -29,7 +29,7 @@ def inspecting(directory: Path) -> AbstractContextManager[None]:
 
 def is_foreign(directory: Path) -> bool:
     """Decide without importing the run's code. Raises RunDirectoryError if its test cannot be read."""
-    shrunk = directory / SMALLEST
+    shrunk = directory / SHRUNK_DIR
     return _names_foreign_code(directory) or ((shrunk / TEST).exists() and _names_foreign_code(shrunk))
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import click
 
-from ..definition.world_names import MODES, mode_of, world_of
+from ..definition.mode_names import MODES, mode_of, world_of
 
 RENAMED: Final = {"world": "mode", "goal": "fail-on", "configurations": "max-states"}
 """The current name for each former one, without the dashes."""

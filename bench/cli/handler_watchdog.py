@@ -12,15 +12,15 @@ from typing import Final
 
 import click
 
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 from splitbrain.support.debugger import is_at_breakpoint
 
 SAY, END = 5, 60
 """Seconds after which a handler that has not returned is named, and after which the run is interrupted."""
 
-SIMULATOR: Final = "bench.worlds.simulated.loop"
-SERVICES: Final = ".bench.worlds.services."
-THREADS: Final = "splitbrain.bench.worlds.services.threads"
+SIMULATOR: Final = "bench.runtimes.simulated.loop"
+SERVICES: Final = ".bench.runtimes.services."
+THREADS: Final = "splitbrain.bench.runtimes.services.threads"
 
 
 def watch_handlers() -> None:

@@ -13,7 +13,7 @@ from splitbrain.histories import archives, etcd_report, jepsen_store
 from splitbrain.histories.recognition import may_be_history
 from splitbrain.histories.store import load
 
-from ..directories.names import CAMPAIGN, HISTORY, TEST
+from ..storage.file_names import CAMPAIGN, HISTORY, TEST
 
 
 class Found(Struct, frozen=True):

@@ -13,23 +13,23 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
-from splitbrain.reports.event_files import as_json
-from splitbrain.reports.story import Event, Story
-from splitbrain.reports.words import printable_json
+from splitbrain.reports.events.files import as_json
+from splitbrain.reports.formatting.text import printable_json
+from splitbrain.reports.model.trace_summary import Event, TraceSummary
 from splitbrain.support.units import SECOND
 
-from ..campaign.counting.tally import Tally
-from ..campaign.running.row import Row
+from ..campaign.execution.row import ResultRow
+from ..campaign.grouping.tally import Tally
 from ..definition.test import Test
-from ..directories.directory import Results, read_results
-from ..directories.names import REPORT, SMALLEST
-from ..exits import of_grade
-from ..keeper import results_of
+from ..exit_codes import exit_code_for
+from ..run_writer import results_of
+from ..storage.file_names import REPORT, SHRUNK_DIR
+from ..storage.run_directory import Results, read_results
 from .terminal import shown_path
 
 if TYPE_CHECKING:
-    from ..campaign.counting.causes import Cause
-    from ..campaign.remembering.triage import Absent
+    from ..campaign.grouping.failure_groups import FailureGroup
+    from ..campaign.tracking.triage import UnseenFailure
     from ..run import RunResult
 
 SCHEMA: Final = 1
@@ -59,12 +59,12 @@ def json_option(command: Callable[..., Output]) -> Callable[..., int]:
 def run_document(test: Test, directory: Path | None, results: Results, smallest: Results | None = None) -> Document:
     """One run. Its explanation is that of the smallest run, if there is one."""
     record = results.record
-    explained = directory if smallest is None or directory is None else directory / SMALLEST
+    explained = directory if smallest is None or directory is None else directory / SHRUNK_DIR
     return {
         "kind": "run",
         "grade": record.grade,
         "verdict": record.grade,
-        "exit_code": of_grade(record.grade),
+        "exit_code": exit_code_for(record.grade),
         "reason": record.sentence,
         "cause": results.cause or None,
         "system": test.system,
@@ -82,14 +82,14 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
 
 def result_document(result: "RunResult") -> Document:
     """A run that has just ended."""
-    smallest = None if result.directory is None else read_results(result.directory / SMALLEST)
+    smallest = None if result.directory is None else read_results(result.directory / SHRUNK_DIR)
     results = results_of(result.record, result.history, result.verdicts)
     return run_document(result.test, result.directory, results, smallest)
 
 
-def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Document:
+def tally_document(tally: Tally, place_of: Callable[[ResultRow], Path | None]) -> Document:
     """Many tests: their verdicts, and the causes of those that did not pass. `place_of` finds a test's directory."""
-    from ..campaign.counting.causes import causes_of  # A single run does without it.
+    from ..campaign.grouping.failure_groups import causes_of  # A single run does without it.
 
     causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
@@ -103,12 +103,12 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
     return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": causes, **tested}
 
 
-def absent_document(absent: "Absent") -> Document:
+def absent_document(absent: "UnseenFailure") -> Document:
     """An open cause of earlier campaigns that this one did not have."""
     cause = absent.cause
     symptoms = [*dict.fromkeys(each.cause for each in cause.examples)]
     names = {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
-    counts = {"count_before": cause.frequency[0], "runs_before": cause.frequency[1], "looked": cause.looked}
+    counts = {"count_before": cause.frequency[0], "runs_before": cause.frequency[1], "looked": cause.passes_since_seen}
     return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": cause.last_seen, **counts}
 
 
@@ -117,7 +117,7 @@ def path_of(path: Path | None) -> str | None:
     return shown_path(path) if path is not None and path.exists() else None
 
 
-def _cause_document(cause: "Cause", place_of: Callable[[Row], Path | None]) -> Document:
+def _cause_document(cause: "FailureGroup", place_of: Callable[[ResultRow], Path | None]) -> Document:
     shown = cause.explanation
     return {
         **_names(cause),
@@ -137,7 +137,7 @@ def _cause_document(cause: "Cause", place_of: Callable[[Row], Path | None]) -> D
     }
 
 
-def _names(cause: "Cause") -> Document:
+def _names(cause: "FailureGroup") -> Document:
     symptoms = [each.group.symptom.cause for each in cause.parts]
     return {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
 
@@ -153,7 +153,7 @@ def _files(directory: Path | None, results: Results) -> Document:
 
 
 def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Document:
-    record, story = results.record, results.record.story or Story(sentences=())
+    record, story = results.record, results.record.story or TraceSummary(sentences=())
     numbers = {event.position: number for number, event in enumerate(story.events, 1)}
     steps = list(enumerate(story.sentences, 1))
 

@@ -10,14 +10,13 @@ from typing import Any, Final
 import click
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.summary import Line
-from splitbrain.reports.words import clipped, counted, encodable
+from splitbrain.reports.formatting.text import encodable, pluralize, truncate_text
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support import output_file, shell
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition.test import Test
-from ..directories.directory import link_latest
-from ..exits import INVALID, VALID
+from ..exit_codes import INVALID, VALID
 from ..labs import catalogue, grade_files, grading, handouts, submissions
 from ..labs.exam import Exam, read_secret
 from ..labs.grading import Grade, Mark
@@ -25,6 +24,7 @@ from ..labs.lab import LABS, Case
 from ..labs.solutions import system_name
 from ..labs.sources import read_sources
 from ..labs.workers import Workers
+from ..storage.run_directory import link_latest
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .jobs import jobs, jobs_option
@@ -163,13 +163,13 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
                 grades.append(result := wait())
                 _write(out / "feedback" / entry.name, grade_files.feedback(exam, result))
                 _write(out, grade_files.tables(exam, grades, "unfinished"))
-                reason = result.reason and f": {clipped(result.reason, 200)}"
+                reason = result.reason and f": {truncate_text(result.reason, 200)}"
                 show([Line(f"{result.points:4} of {result.possible}  {result.submission}{reason}")])
     except BaseException:
         if grades:
-            show([Line(f"{out / 'unfinished.csv'} has {len(grades)} of {counted(len(entries), 'grade')}", "unsure")])
+            show([Line(f"{out / 'unfinished.csv'} has {len(grades)} of {pluralize(len(entries), 'grade')}", "unsure")])
         raise
-    with PRESSES.held():
+    with INTERRUPTS.held():
         for suffix in ("json", "csv"):
             os.replace(out / f"unfinished.{suffix}", out / f"grades.{suffix}")
     show([Line(f"Grades: {out / 'grades.json'} and {out / 'grades.csv'}. For students: {out / 'feedback'}", "dim")])

@@ -15,15 +15,15 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
 from splitbrain.nemesis.selection import PATTERNS
-from splitbrain.reports.names import verdict_name
-from splitbrain.reports.summary import Line
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.systems.external.catalogue import DATABASES, missing_driver
 from splitbrain.systems.system import System
 
 from ..definition import catalogue
-from ..directories.kept_runs import KeptRun, kept_runs
-from ..exits import SEVERITY, VALID
+from ..exit_codes import SEVERITY, VALID
+from ..storage.saved_runs import SavedRun, list_saved_runs
 from . import completion
 from .common_options import runs_dir
 from .help import Command
@@ -239,7 +239,9 @@ def checkers() -> Iterable[Sequence[str]]:
 
 def runs(directory: Path) -> list[Document]:
     """Show the runs that are kept, and return them as items."""
-    found = sorted(kept_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True)
+    found = sorted(
+        list_saved_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True
+    )
     if found:
         echo(list(map(_row, found)))
     else:
@@ -259,7 +261,7 @@ def runs(directory: Path) -> list[Document]:
     ]
 
 
-def _row(run: KeptRun) -> Sequence[str]:
+def _row(run: SavedRun) -> Sequence[str]:
     when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
     return shown_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {run.sentence}"
 

@@ -3,33 +3,33 @@
 from pathlib import Path
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.record import RunRecord
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.trace.storage import TRACE, trace_bytes
 from splitbrain.support import output_file
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition import catalogue
-from ..directories.directory import explained, read_plan
-from ..directories.names import REPORT
-from ..driving.preparation import Prepared, prepare
-from ..driving.replay_command import replay_command
-from ..keeper import report_of
+from ..run_writer import report_of
+from ..runner.preparation import PreparedRun, prepare
+from ..runner.replay_command import replay_command
+from ..runtimes.registry import runtime_kind_for
+from ..storage.file_names import REPORT
+from ..storage.run_directory import read_plan, wrap_os_errors
 from ..traced_rerun import traced_run
-from ..worlds.choice import kind_of_test
 from .foreign_runs import inspecting
 from .recorded_runs import recorded_here
 from .terminal import announce
 
 
-def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[Prepared, JudgedRun]:
+def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[PreparedRun, CheckedRun]:
     """Rerun a saved run with tracing. Raises SplitbrainError if it cannot be reproduced, or must not be."""
     with inspecting(directory):
         if not catalogue.may_load():
             advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
             raise UsageError(f"this run's code is outside the current project: {advice}")
     recorded = recorded_here(directory)
-    if not (record.is_complete and kind_of_test(recorded.test).repeatable):
+    if not (record.is_complete and runtime_kind_for(recorded.test).repeatable):
         raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
     announce("rerunning to record the trace")
     prepared = prepare(recorded.test, read_plan(directory))
@@ -41,6 +41,6 @@ def add_trace(directory: Path, record: RunRecord) -> None:
     prepared, run = record_trace(directory, record)
     assert run.trace is not None
     page = report_of(prepared.test, run, prepared.workload.checkers)
-    with PRESSES.held(), explained(directory):
+    with INTERRUPTS.held(), wrap_os_errors(directory):
         output_file.write(directory / REPORT, [page.encode()])
         output_file.write(directory / TRACE, [trace_bytes(run.trace)])

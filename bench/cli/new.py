@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file, shell
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from splitbrain.support.standard_output import lost
 
-from ..exits import BAD_INPUT, worst
+from ..exit_codes import BAD_INPUT, worst
 
 
 def echo(text: str, *, err: bool = False) -> None:

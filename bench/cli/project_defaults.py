@@ -74,7 +74,7 @@ def _not_overridden(
 def _note(path: str, defaults: Mapping[str, Any]) -> str:
     import json  # A small check does without it.
 
-    from splitbrain.reports.words import printable
+    from splitbrain.reports.formatting.text import printable
 
     pairs = (f"{key} = {json.dumps(value, ensure_ascii=False, default=str)}" for key, value in defaults.items())
     return printable(f"note: defaults from {os.path.relpath(path)}: {', '.join(pairs)}")

@@ -10,25 +10,25 @@ import click
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.handwritten import is_plan
+from splitbrain.nemesis.schedule_file import is_plan
 from splitbrain.nemesis.selection import PLANNER
 
-from ..allowance import Allowance
 from ..definition.catalogue import may_load, without_loading
-from ..definition.own_files import hashes, module_file
 from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
-from ..directories.directory import Recorded, Results, read_plan, read_recorded, read_results
-from ..directories.stored_bundles import find_bundle, require_readable_bundles, unpack_bundle
-from ..driving.replay_command import replay_command
+from ..definition.user_files import hashes, module_file
 from ..run import Progress, Recording, RunResult, run
-from ..worlds.bundle import relocated
-from ..worlds.provenance import changed_files, changed_inputs
-from ..worlds.tracer.isolation import as_recorded
+from ..runner.replay_command import replay_command
+from ..runtimes.bundle import relocated
+from ..runtimes.provenance import changed_files, changed_inputs
+from ..runtimes.tracer.isolation import as_recorded
+from ..storage.run_directory import Results, StoredTest, read_plan, read_recorded, read_results
+from ..storage.stored_bundles import find_bundle, require_readable_bundles, unpack_bundle
+from ..time_budget import TimeBudget
 
 
-def recorded_here(directory: Path) -> Recorded:
+def recorded_here(directory: Path) -> StoredTest:
     """The test of a run directory, with paths that lead from the working directory to the user's files.
 
     Raises RunDirectoryError if it cannot be read.
@@ -50,7 +50,7 @@ def recorded_here(directory: Path) -> Recorded:
         include=",".join(os.path.join(origin, pattern) for pattern in test.include.split(",") if pattern),
     )
     inputs = {os.path.relpath(Path(origin, path)): digest for path, digest in recorded.provenance.inputs.items()}
-    return Recorded(test=moved, provenance=replace(recorded.provenance, inputs=inputs))
+    return StoredTest(test=moved, provenance=replace(recorded.provenance, inputs=inputs))
 
 
 def use_recorded_isolation(directory: Path) -> None:
@@ -61,7 +61,7 @@ def use_recorded_isolation(directory: Path) -> None:
 
 
 @contextmanager
-def in_bundle(directory: Path) -> Iterator[Recorded]:
+def in_bundle(directory: Path) -> Iterator[StoredTest]:
     """Work in the stored bundle of a run, given by its absolute path. Raises UsageError if there is none."""
     if (stored := find_bundle(directory)) is None:
         require_readable_bundles(directory)
@@ -79,7 +79,7 @@ def in_bundle(directory: Path) -> Iterator[Recorded]:
         yield recorded
 
 
-def repeated(test: Test, path: Path, allowance: Allowance, progress: Callable[[Progress], None]) -> RunResult:
+def repeated(test: Test, path: Path, allowance: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:
     """A repeat of a stored run, with which shrinking begins. Raises OutOfTime, and as `run` does."""
     results = read_results(path)
     of_all = f"the run had {results.operations:,}; " if results and results.operations else ""
@@ -111,7 +111,7 @@ def original_directory(paths: Sequence[str], directory: Path) -> str | None:
     return None
 
 
-def _command(stored: str, recorded: Recorded, directory: Path) -> str:
+def _command(stored: str, recorded: StoredTest, directory: Path) -> str:
     if stored.startswith("splitbrain replay "):
         return replay_command(directory)
     if "splitbrain run " not in stored:  # a probe, a case of a lab, or a line of Python

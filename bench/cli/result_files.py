@@ -7,10 +7,10 @@ from typing import Final
 import click
 
 from splitbrain.errors import RunDirectoryError, UsageError
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file
 
-from ..directories.directory import explained
+from ..storage.run_directory import wrap_os_errors
 
 WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)
 
@@ -24,7 +24,7 @@ def require_folder(path: Path | None) -> None:
 def written(path: Path, text: Callable[[], str]) -> bool:
     """Write a file, and return whether that worked. If not, print the reason: no verdict depends on the file."""
     try:
-        with explained(path):
+        with wrap_os_errors(path):
             output_file.write(path, [text().encode("utf-8", "backslashreplace")])
     except RunDirectoryError as error:
         click.echo(printable(f"splitbrain: {error}"), err=True)

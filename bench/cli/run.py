@@ -10,26 +10,26 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
-from splitbrain.reports.summary import Line
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support import shell
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.interrupts import INTERRUPTS
 
-from ..aftermath import Aftermath
-from ..campaign.counting.causes import causes_of
-from ..campaign.counting.tally import Tally
-from ..campaign.remembering.triage import Triage
-from ..campaign.running.job import Job
-from ..campaign.running.row import Row
-from ..campaign.search import Search
-from ..campaign.showing.junit import junit as junit_of
-from ..campaign.showing.words import last_line
+from ..campaign.execution.job import Job
+from ..campaign.execution.row import ResultRow
+from ..campaign.grouping.failure_groups import causes_of
+from ..campaign.grouping.tally import Tally
+from ..campaign.output.junit import junit as junit_of
+from ..campaign.output.terminal import last_line
+from ..campaign.seed_series import Search
+from ..campaign.tracking.triage import Triage
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import place
-from ..driving.replay_command import duration
-from ..exits import BAD_INPUT, worst
+from ..exit_codes import BAD_INPUT, worst
 from ..run import RunResult
-from ..worlds.choice import kind_of_test
+from ..runner.replay_command import duration
+from ..runtimes.registry import runtime_kind_for
+from ..storage.run_directory import run_path
+from ..verdict_guard import VerdictGuard
 from . import completion
 from .campaign_file import is_campaign_file
 from .commands import keep_failing
@@ -41,7 +41,7 @@ from .json_output import Document, Output, json_option, result_document, tally_d
 from .option_types import length, number
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
-from .run_options import Requested, run_options
+from .run_options import RunOptions, run_options
 from .run_output import run_and_show
 from .series import Series, row_lines
 from .terminal import announce, reporter, show
@@ -90,7 +90,7 @@ def command(
     until_failure: bool,
     junit: Path | None,
     shrink_seconds: float,
-    requested: Requested,
+    requested: RunOptions,
     runs_dir: Path,
     **reserved_words: int | None,
 ) -> Output:
@@ -110,7 +110,7 @@ def command(
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
-    elif note := kind_of_test(test).machine_note():
+    elif note := runtime_kind_for(test).machine_note():
         announce(f"note: {note}")
     drawn = " (chosen at random)" if seed is None else ""
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
@@ -122,13 +122,13 @@ def command(
     kept = run_many(requested.job(test), series, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
-        with Aftermath("its explanation") as aftermath:
+        with VerdictGuard("its explanation") as aftermath:
             series.introduce(series.failure)
             directory = Path(series.failure.directory)
             failure = explain_run(directory, shrink_seconds, events=False, result=kept)[1]()
         if aftermath.notes:
             show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
-    with PRESSES.held():
+    with INTERRUPTS.held():
         interrupted = series.failure is None and not series.is_complete
         show([last_line(series.tally, series.seconds, interrupted=interrupted)])
         stored = junit is None or written(junit, partial(_junit, test.system, series.tally, interrupted))
@@ -150,7 +150,7 @@ def _junit(name: str, tally: Tally, interrupted: bool) -> str:
     return junit_of(name, Triage(tally, causes, objection=objection), interrupted=interrupted)
 
 
-def _place_of(row: Row) -> Path | None:
+def _place_of(row: ResultRow) -> Path | None:
     return Path(row.directory) if row.directory else None
 
 
@@ -160,7 +160,7 @@ def run_one(
     """Run a test, keep it, and show it."""
     label = f"{catalogue.declared_name(test.system)}, seed {test.seed}{drawn}"
     announce(f"running {label}")
-    where = place(runs, CAMPAIGN, test)
+    where = run_path(runs, CAMPAIGN, test)
     return run_and_show(
         test, where, label, budget=budget, pcap=pcap, keep_data=keep_data, shrink_seconds=shrink_seconds, latest_in=runs
     )
@@ -172,11 +172,11 @@ def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
     announce(f"running {name}{extent} seeds starting at {job.test.seed}{drawn}")
     search = None
-    aftermath = Aftermath("the search", lambda: series.tally.failures)
+    aftermath = VerdictGuard("the search", lambda: series.tally.failures)
     with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):
         search = Search(job, series, CAMPAIGN, progress, jobs())
         search.run()
-    with PRESSES.held():
+    with INTERRUPTS.held():
         series.close()
         show([Line(f"note: {text}", "unsure") for text in aftermath.notes])
     return None if search is None else search.last_failure

@@ -10,17 +10,17 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.handwritten import is_plan
+from splitbrain.nemesis.schedule_file import is_plan
 from splitbrain.nemesis.selection import NONE
 from splitbrain.systems.database import programs_of
 
-from ..aiming.sizes import SIZES
-from ..campaign.running.job import Job
+from ..campaign.execution.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
-from ..driving.preparation import deploy, families, resolve, scheduled
-from ..worlds.choice import kind_of
+from ..runner.preparation import deploy, families, resolve, scheduled
+from ..runtimes.registry import kind_of
+from ..search.sizes import SIZES
 from . import completion, former_names
 from .common_options import budget, hosts
 from .option_types import length, number
@@ -29,7 +29,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 @dataclass(frozen=True)
-class Requested:
+class RunOptions:
     """The tests that the options ask for, whatever their systems and seeds."""
 
     fields: Mapping[str, Any]
@@ -68,7 +68,7 @@ class Requested:
         """The test as work for a process, with what else is asked for."""
         budget = (self.budget.seconds, self.budget.configurations, self.budget.bytes)
         if self.coverage:
-            from ..campaign.running.tracing import require_traceable  # coverage.py is slow to load
+            from ..campaign.execution.code_coverage import require_traceable  # coverage.py is slow to load
 
             require_traceable(test)
         fixed = tuple(name for name in (*SIZES, "workload") if self.fields.get(name) is not None)
@@ -85,7 +85,7 @@ def run_options(command: F) -> F:
         budget: Budget, availability: str | None, pcap: bool, keep_data: bool, remote: object, **others: Any
     ) -> object:
         fields = {name: others.pop(name) for name in _FIELDS}
-        requested = Requested(
+        requested = RunOptions(
             {**fields, "remote": remote}, availability, budget, pcap, keep_data, others.pop("coverage")
         )
         return command(requested=requested, **others)
@@ -102,7 +102,7 @@ def client_options(command: F) -> F:
     @wraps(command)
     def combined(budget: Budget, **others: Any) -> object:
         fields = {name: others.pop(name) for name in _OF_CLIENTS}
-        return command(requested=Requested(fields, None, budget, pcap=False, keep_data=False), **others)
+        return command(requested=RunOptions(fields, None, budget, pcap=False, keep_data=False), **others)
 
     decorated: Any = budget(combined)
     for name in reversed(_OF_CLIENTS):

@@ -6,25 +6,25 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.reports import digest
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.names import verdict_name
-from splitbrain.reports.record import RunRecord
-from splitbrain.reports.summary import Line, details, headline
-from splitbrain.reports.words import plain
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.formatting.text import sanitize_text
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.terminal import brief as digest
+from splitbrain.reports.terminal.verbose import Line, details, headline
+from splitbrain.support.interrupts import INTERRUPTS
 
-from ..aftermath import Aftermath
-from ..allowance import Allowance
 from ..definition.test import Test
-from ..directories.directory import CAPTURE, DATA, LOGS, Results, link_latest
-from ..directories.names import HISTORY, REPORT
-from ..driving.replay_command import replay_command
 from ..investigation import Investigation
-from ..keeper import results_of
 from ..run import Recording, RunResult, run
-from ..second_failures import kept_second_failures
-from ..worlds.choice import kind_of_test
+from ..run_writer import results_of
+from ..runner.replay_command import replay_command
+from ..runtimes.registry import runtime_kind_for
+from ..secondary_failures import kept_second_failures
+from ..storage.file_names import HISTORY, REPORT
+from ..storage.run_directory import CAPTURE, DATA, LOGS, Results, link_latest
+from ..time_budget import TimeBudget
+from ..verdict_guard import VerdictGuard
 from .commands import keep_failing
 from .jobs import jobs
 from .simulator_hint import simulator_hint
@@ -71,7 +71,7 @@ def run_and_show(
                     show([headline(result.record)])
             except OSError as error:
                 failed.append(error)
-        elif not told and result.found_by and kind_of_test(test).repeatable:
+        elif not told and result.found_by and runtime_kind_for(test).repeatable:
             with progress.silent():
                 announce(failure_notice(test.seed, result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
@@ -95,13 +95,13 @@ def run_and_show(
                 raise
             result, shrink_seconds = told[-1], 0.0
         if latest_in is not None:
-            with PRESSES.held():
+            with INTERRUPTS.held():
                 link_latest(latest_in, result.directory)
         smallest, remarks = None, list[Line]()
         whole = not (result.interrupted or result.unwritten)
-        can_shrink = result.found_by and whole and kind_of_test(test).repeatable
+        can_shrink = result.found_by and whole and runtime_kind_for(test).repeatable
         if shrink_seconds and can_shrink and result.directory is not None and not failed:
-            smallest, remarks = shrunk(result, result.directory, Allowance(shrink_seconds), progress)
+            smallest, remarks = shrunk(result, result.directory, TimeBudget(shrink_seconds), progress)
             remarks += kept_second_failures(result.directory)
     if failed:
         raise failed[0]
@@ -138,7 +138,7 @@ def brief(
     lines += [Line("")] if lines else []
     for warning in (*record.warnings, *warnings):
         if warning not in (*record.ignored, *(caveat.text for caveat in record.caveats)):
-            lines.append(Line(f"warning: {plain(warning, 1_000)}", "unsure"))
+            lines.append(Line(f"warning: {sanitize_text(warning, 1_000)}", "unsure"))
     lines += (*ignored, *remarks)
     lines += digest.pass_lines(record, results.operations) if record.grade == "valid" else [verdict]
     is_shrunk = shown.size != results.size
@@ -178,27 +178,27 @@ def report_lines(record: RunRecord, directory: Path | None) -> list[Line]:
 
 
 def shrunk(
-    result: RunResult, directory: Path, allowance: Allowance, progress: Reporter
-) -> tuple[JudgedRun | None, list[Line]]:
+    result: RunResult, directory: Path, allowance: TimeBudget, progress: Reporter
+) -> tuple[CheckedRun | None, list[Line]]:
     """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
-    from ..shrinking.smallest import keep_smallest  # A valid run does without it.
+    from ..shrinking.stored_run import shrink_and_save  # A valid run does without it.
 
     small, finished, investigation = None, False, Investigation(allowance, progress)
-    with Aftermath("shrinking") as aftermath:
+    with VerdictGuard("shrinking") as aftermath:
         try:
-            small, finished = keep_smallest(result, directory, investigation, jobs())
+            small, finished = shrink_and_save(result, directory, investigation, jobs())
         finally:
             investigation.other_failures(result, directory)
     if aftermath.notes and not aftermath.interrupted:
         return None, [Line(f"note: {text}", "unsure") for text in aftermath.notes]
-    smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
+    smallest = None if small is None else CheckedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [shrink_hint(result.test, directory, is_begun=small is not None)]
 
 
 def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
     """The command that shrinks a run without a time limit. `is_begun` says that a smaller run was found already."""
     stopped = "Shrinking stopped early. To finish it"
-    advice = "To shrink it, which may take minutes" if kind_of_test(test).costly and not is_begun else stopped
+    advice = "To shrink it, which may take minutes" if runtime_kind_for(test).costly and not is_begun else stopped
     return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 
@@ -227,7 +227,7 @@ def _next_steps(result: RunResult) -> list[Line]:
     beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
     if (result.directory / CAPTURE).is_file():
         beside.append(("Packets", CAPTURE))
-    if kind_of_test(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
+    if runtime_kind_for(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
     return [*simulator_hint(result.test, result.record), *more, *_packet_hints(result.record)]

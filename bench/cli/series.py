@@ -9,24 +9,24 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
-from splitbrain.reports.digest import command_line
-from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import UNWEIGHED
-from splitbrain.reports.names import verdict_label
-from splitbrain.reports.summary import TONES, Line
+from splitbrain.reports.formatting.labels import verdict_label
+from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.failure import UNWEIGHED
+from splitbrain.reports.terminal.brief import command_line
+from splitbrain.reports.terminal.verbose import TONES, Line
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 
-from ..campaign.counting.inconclusive import ONE_IN, objection_to
-from ..campaign.counting.tally import Tally
-from ..campaign.running.early_verdicts import early_sentence, is_certain
-from ..campaign.running.row import INCONCLUSIVE, NOT_STARTED, Row
-from ..campaign.showing.totals_table import totals_table
-from ..campaign.showing.words import counted, excuse_lines, totals
+from ..campaign.execution.early_verdicts import early_sentence, is_certain
+from ..campaign.execution.row import INCONCLUSIVE, NOT_STARTED, ResultRow
+from ..campaign.grouping.inconclusive import ONE_IN, objection_to
+from ..campaign.grouping.tally import Tally
+from ..campaign.output.terminal import counted, excuse_lines, totals
+from ..campaign.output.totals_table import totals_table
 from ..definition.catalogue import declared_name
-from ..directories.directory import link_latest
-from ..exits import INVALID, NOT_A_PASS, worst
-from ..second_failures import second_failure_lines
+from ..exit_codes import INVALID, NOT_A_PASS, worst
+from ..secondary_failures import second_failure_lines
+from ..storage.run_directory import link_latest
 from .run_output import failure_notice
 from .terminal import announce, show
 from .verbosity import verbosity
@@ -49,7 +49,7 @@ class Series:
         self.time_limit = time_limit
         self.seeds = seeds
         self.tally = Tally(keep=3, names={system: declared_name(system)})
-        self.failure: Row | None = None
+        self.failure: ResultRow | None = None
         self.has_failed = False
         self._begun = monotonic()
         self._verbose = verbosity() == "verbose"
@@ -57,8 +57,8 @@ class Series:
         self._unlisted = 0
         self.runs = runs
         self.until_failure = until_failure
-        self._early: dict[int, Row] = {}
-        self._foretold: Row | None = None
+        self._early: dict[int, ResultRow] = {}
+        self._foretold: ResultRow | None = None
         self._has_output = False
 
     @property
@@ -81,7 +81,7 @@ class Series:
     def exit_code(self) -> int:
         return worst([*self.tally.codes, *([] if self.is_complete else [NOT_A_PASS])])
 
-    def tell(self, row: Row) -> None:
+    def tell(self, row: ResultRow) -> None:
         """Take a test that is over, and show it as soon as all before it were. Raises ContractError if none starts."""
         if row.grade == NOT_STARTED and row.number == 0:
             raise ContractError(row.sentence)  # It has never started, so it will not with the next seed.
@@ -90,13 +90,13 @@ class Series:
         while self.count in self._early:
             self._show(self._early.pop(self.count))
 
-    def foretell(self, row: Row) -> None:
+    def foretell(self, row: ResultRow) -> None:
         """Announce the first failure while its job still runs, and once more when it has become certain."""
         if row.directory and not self.tally.failures:
             link_latest(self.runs, Path(row.directory))
         if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
             self._foretold = row
-            is_repeated = is_certain(row) and isinstance(row.effort, Effort) and row.effort.kind != "drawn"
+            is_repeated = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
             for text in (notice, *[REPEATS] * is_repeated):
@@ -121,7 +121,7 @@ class Series:
         if self._unpassed[True] and self.failure is None:
             self._print([command_line("Inspect", f"splitbrain show latest{elsewhere}")])
 
-    def introduce(self, failure: Row) -> None:
+    def introduce(self, failure: ResultRow) -> None:
         """Print a heading for the failure's trace, if lines about other seeds could be mistaken for one."""
         if self._has_output:
             self._print([Line(""), Line(f"Seed {failure.seed} failed:", "strong")])
@@ -136,7 +136,7 @@ class Series:
         advice = f"`splitbrain campaign` allows up to {1 / ONE_IN:.0%} of them"
         return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
 
-    def _show(self, row: Row) -> None:
+    def _show(self, row: ResultRow) -> None:
         if self.failure is not None:
             return
         self.tally.add(replace(row, at=self.seconds))
@@ -163,7 +163,7 @@ class Series:
         show(lines)
 
 
-def row_lines(row: Row) -> Iterator[Line]:
+def row_lines(row: ResultRow) -> Iterator[Line]:
     """The lines that a series shows for one run."""
     if row.grade == NOT_STARTED:
         yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")

@@ -6,9 +6,9 @@ from pathlib import Path
 import click
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 
-from ..serving.server import RunServer
+from ..web.server import RunServer
 
 
 @click.command()

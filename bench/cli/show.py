@@ -11,23 +11,23 @@ import click
 
 from splitbrain.checkers.checker import Checker
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
-from splitbrain.reports.page import render
-from splitbrain.reports.summary import Line
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.html.run_page import render
+from splitbrain.reports.html.viewer import redaction
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.reports.trace.storage import TRACE
-from splitbrain.reports.viewer import redaction
-from splitbrain.reports.words import printable
 from splitbrain.support import output_file
 
-from ..campaign.running.store import PAGE
-from ..directories.directory import explained, read_record, without_page
-from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST
-from ..directories.stored_run import read_run
-from ..driving.replay_command import replay_command
-from ..exits import INVALID, of_grade
-from ..judging.checker_choice import checkers_of_run
-from .chosen_run import choose_run
+from ..campaign.execution.store import PAGE
+from ..checking.checker_choice import checkers_of_run
+from ..exit_codes import INVALID, exit_code_for
+from ..runner.replay_command import replay_command
+from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR
+from ..storage.run_directory import read_record, without_page, wrap_os_errors
+from ..storage.stored_run import read_run
 from .common_options import runs_dir
 from .help import Command
+from .run_argument import choose_run
 from .terminal import show
 
 
@@ -80,7 +80,7 @@ def _page(name: str | None, runs: Path) -> Path:
 def _add_missing_trace(directory: Path) -> None:
     """Trace a simulated run that did not fail. If that is impossible, its report is still worth opening."""
     record = read_record(directory)
-    if record is None or not record.event_log or of_grade(record.grade) == INVALID or (directory / TRACE).exists():
+    if record is None or not record.event_log or exit_code_for(record.grade) == INVALID or (directory / TRACE).exists():
         return
     from .missing_trace import add_trace  # It loads the simulator.
 
@@ -95,14 +95,14 @@ def _write_redacted(page: Path, target: Path) -> None:
         raise UsageError(f"{page.parent} is a campaign: pass one of its runs with --redacted")
     directory = page.parent
     run = read_run(directory)
-    smallest = read_run(directory / SMALLEST) if (directory / SMALLEST / RESULTS).exists() else None
+    smallest = read_run(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / RESULTS).exists() else None
     checkers: Sequence[Checker] = ()
     with suppress(SplitbrainError):  # A user's own workload is not loaded, so it gets no linearization diagram.
         choice = checkers_of_run(run.history, directory)
         checkers = choice.checkers if choice.from_run else ()
     parts = run.record, run.history, run.verdicts, run.servers, smallest
     text = render(*parts, checkers=checkers, trace=run.trace, redact=redaction.redacted)
-    with explained(target):
+    with wrap_os_errors(target):
         output_file.write(target, [text.encode()])
 
 

@@ -10,38 +10,38 @@ import click
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.histories.store import load, save
-from splitbrain.reports.explain import explain
-from splitbrain.reports.judged_run import shrinkage
-from splitbrain.reports.names import verdict_name
-from splitbrain.reports.summary import Line
-from splitbrain.reports.words import counted
+from splitbrain.reports.counterexample.explain import explain
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.checked_run import shrinkage
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
+from ..checking.stages import check_in_stages
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import HISTORY, link_latest, place
-from ..driving.driver import Progress
-from ..driving.preparation import resolve
-from ..exits import INVALID
+from ..exit_codes import INVALID
 from ..investigation import Investigation, NotSaved
-from ..judging.stages import judging
-from ..keeper import results_of
 from ..run import RunResult
-from ..second_failures import second_failure_lines
+from ..run_writer import results_of
+from ..runner.main_loop import Progress
+from ..runner.preparation import resolve
+from ..runtimes.registry import runtime_kind_for
+from ..secondary_failures import second_failure_lines
 from ..shrinking.checkpoint import keep_original
-from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
-from ..shrinking.search import renumbered
-from ..shrinking.smallest import Shrinking, size_of
-from ..worlds.choice import kind_of_test
-from .chosen_run import choose_run
+from ..shrinking.regression_test import emitted
+from ..shrinking.shrinker import renumbered
+from ..shrinking.stored_run import Shrinking, size_of
+from ..storage.run_directory import HISTORY, link_latest, run_path
 from .commands import keep_failing
 from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
 from .recorded_runs import recorded_here, repeated, use_recorded_isolation
+from .run_argument import choose_run
 from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, reporter, show, shown_path
 from .verbosity import verbosity_options
@@ -80,7 +80,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     use_recorded_isolation(path)
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} already exists: choose a different name")
-    if not kind_of_test(test).repeatable:
+    if not runtime_kind_for(test).repeatable:
         if emit_test is not None:
             raise UsageError(f"--emit-test: {shown_path(path)} was not simulated, so a test cannot reproduce it")
         return _history(path, test, runs_dir, budget)
@@ -100,7 +100,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         shrunk = shrinking.search(jobs(), tell)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
             shrinking.smallest = renumbered(shrunk.result, investigation)
-    where = place(runs_dir, CAMPAIGN, shrinking.smallest.test)
+    where = run_path(runs_dir, CAMPAIGN, shrinking.smallest.test)
     if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
         result = replace(before, directory=path)
     elif shrunk.interrupted or shrinking.smallest.interrupted:
@@ -136,7 +136,7 @@ def _teller(progress: Reporter) -> Callable[[RunResult], None]:
     announced: set[str] = set()
 
     def tell(result: RunResult) -> None:
-        if kind_of_test(result.test).costly and (size := _progress(result)) not in announced:
+        if runtime_kind_for(result.test).costly and (size := _progress(result)) not in announced:
             announced.add(size)
             with progress.silent():
                 announce(size)
@@ -157,7 +157,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     _, workload = resolve(test)
     with reporter(f"shrinking the history of {test.system}") as progress:
         progress(Progress("judging", 0, len(history)))
-        *_, judged = judging(history, workload.checkers, budget, requested=True)
+        *_, judged = check_in_stages(history, workload.checkers, budget, requested=True)
     small = smallest(judged.verdicts)
     if small is None:
         found = "; ".join(verdict.reason for verdict in judged.verdicts)
@@ -178,15 +178,15 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
 
 def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
-    operations, faults = counted(len(result.history), "operation"), counted(result.record.faults_begun, "fault")
-    length = counted(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
+    operations, faults = pluralize(len(result.history), "operation"), pluralize(result.record.faults_begun, "fault")
+    length = pluralize(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
     return f"it fails with {operations} and {faults} in {length}"
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
     """How much smaller the test has become."""
     small, recorded = size_of(after), size_of(before)
-    return f"{'Not shrunk' if small == recorded else shrinkage(small, recorded)}, after {counted(runs, 'run')}"
+    return f"{'Not shrunk' if small == recorded else shrinkage(small, recorded)}, after {pluralize(runs, 'run')}"
 
 
 def _write(file: Path, text: str) -> None:

@@ -5,20 +5,20 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
-from splitbrain.reports.record import RunRecord
-from splitbrain.reports.summary import Line
+from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.terminal.verbose import Line
 
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
-from ..driving.preparation import prepare
-from ..driving.replay_command import command
-from ..exits import INVALID, of_grade
-from ..worlds.choice import kind_of_test
+from ..exit_codes import INVALID, exit_code_for
+from ..runner.preparation import prepare
+from ..runner.replay_command import command
+from ..runtimes.registry import runtime_kind_for
 
 
 def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     """The line with the command that searches for the failure there, if the simulator accepts the test."""
-    if of_grade(record.grade) != INVALID or test.remote is not None or not kind_of_test(test).can_be_simulated:
+    if exit_code_for(record.grade) != INVALID or test.remote is not None or not runtime_kind_for(test).can_be_simulated:
         return []
     simulated = replace(test, world="simulated", network="loopback")
     if test.rate == defaults_of(test.system, test.workload, test.world).get("rate"):

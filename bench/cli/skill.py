@@ -6,10 +6,10 @@ from typing import Final
 import click
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 from splitbrain.support import output_file
 
-from ..directories.directory import explained
+from ..storage.run_directory import wrap_os_errors
 
 GUIDE: Final = Path(__file__).parents[1] / "templates" / "SKILL.md"
 
@@ -27,7 +27,7 @@ def command(directory: Path | None) -> None:
         click.echo(text.decode(), nl=False)
         return
     path = directory / GUIDE.name
-    with explained(path):
+    with wrap_os_errors(path):
         if path.exists() and path.read_bytes() != text:
             raise UsageError(
                 f"{path} already exists with different content: remove it, or choose a different directory"

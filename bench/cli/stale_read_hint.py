@@ -6,15 +6,15 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.models.stale_or_lost import MAYBE_STALE
 from splitbrain.errors import SplitbrainError
-from splitbrain.reports.summary import Line
-from splitbrain.reports.violation import Violation
+from splitbrain.reports.model.violation import Violation
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.systems import large_values
 
 from ..definition.catalogue import STALE_READS
 from ..definition.test import Test
-from ..driving.fault_phase import contacts_of
-from ..driving.preparation import resolve
-from ..driving.replay_command import command
+from ..runner.fault_phase import contacts_of
+from ..runner.preparation import resolve
+from ..runner.replay_command import command
 
 
 def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:

@@ -4,15 +4,15 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
-from splitbrain.reports.summary import Line
-from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.formatting.times import TimeFormat
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.support.units import SECOND
 
 from ..definition.test import Test
-from ..directories.directory import CAPTURE, DATA, LOGS, read_plan
-from ..driving.preparation import prepare
-from ..inquiry.divergence import Observed
-from ..inquiry.snapshot import Snapshot, take_snapshot
+from ..diagnosis.divergence import RunObservation
+from ..diagnosis.snapshot import Snapshot, take_snapshot
+from ..runner.preparation import prepare
+from ..storage.run_directory import CAPTURE, DATA, LOGS, read_plan
 from .json_output import Output
 from .terminal import reporter, show, shown_path
 
@@ -22,7 +22,7 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
     folder = beside.with_name(f"{beside.name}-at-{time / SECOND:.9f}".rstrip("0").rstrip(".") + "s")
     with reporter(label) as progress:
         snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), time, folder, progress, pcap=pcap)
-    before = {each.index: each for each in Observed.stored(recorded).operations}
+    before = {each.index: each for each in RunObservation.stored(recorded).operations}
     answered = [each for each in snapshot.history.operations if each.outcome == "ok"]
     is_same = all(before.get(each.index) == each for each in answered)
     show(list(_lines(snapshot, folder, time, is_same=is_same)))

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from splitbrain.reports.summary import STYLES, Line, paint
-from splitbrain.reports.words import counted, printable
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.terminal.verbose import STYLES, Line, paint
 from splitbrain.support.units import SECOND
 
 from ..definition.paths import shown_path as shown_path
@@ -143,10 +143,10 @@ class Reporter:
     def _words(self, progress: "Progress") -> str:
         if progress.phase in RUNNING:
             return (
-                f"{counted(progress.operations, 'operation')}, {RUNNING[progress.phase]}, "
+                f"{pluralize(progress.operations, 'operation')}, {RUNNING[progress.phase]}, "
                 f"{progress.now / SECOND:.1f} s into the run"
             )
-        of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
+        of = f", {pluralize(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
         seconds = time.monotonic() - self._since
         phase = "checking" if progress.phase == "judging" else progress.phase

@@ -11,20 +11,20 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.reports.names import verdict_name
-from splitbrain.reports.summary import Line
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.terminal.verbose import Line
 from splitbrain.systems.database import programs_of
 
-from ..campaign.counting.versions import Tally, comparisons
+from ..campaign.grouping.versions import Tally, comparisons
 from ..definition.test import Test
-from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded
-from ..driving.preparation import resolve
-from ..driving.replay_command import command as command_of
-from ..exits import INVALID, NOT_A_PASS, VALID
+from ..exit_codes import INVALID, NOT_A_PASS, VALID
 from ..run import Recording, run
-from ..worlds.choice import kind_of_test
-from ..worlds.databases.programs import find, versions
+from ..runner.preparation import resolve
+from ..runner.replay_command import command as command_of
+from ..runtimes.adapters.programs import find, versions
+from ..runtimes.registry import runtime_kind_for
+from ..storage.run_directory import find_run, read_checkers, read_plan, read_record, read_recorded, run_path
 from .common_options import budget, runs_dir
 from .help import Command
 from .option_types import number
@@ -67,7 +67,7 @@ def command(
             test = tests[tally.label]
             recording = Recording(plan, command_of(test))
             try:
-                result = run(test, place(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
+                result = run(test, run_path(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
             except ContractError as error:
                 if turn == 1:
                     raise ContractError(f"{tally.label}: {error}") from None
@@ -97,7 +97,7 @@ def command(
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
     """The test of each version, by a label that has the version which the program reports."""
     database = resolve(test)[0].database
-    if database is None or not kind_of_test(test).abilities(test).local or not (programs := programs_of(database)):
+    if database is None or not runtime_kind_for(test).abilities(test).local or not (programs := programs_of(database)):
         raise UsageError(
             f"{test.system} has no real servers that Splitbrain starts on this machine: use `splitbrain replay`"
         )

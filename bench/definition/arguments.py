@@ -13,23 +13,23 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.argument_errors import argument_error
 from splitbrain.nemesis.fault import UNNUMBERED, Fault
 from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.selection import PLANNER
-from splitbrain.reports.words import encodable, printable
+from splitbrain.reports.formatting.text import encodable, printable
 from splitbrain.support.units import length_of
 from splitbrain.systems.running.names import public
 from splitbrain.systems.system import Bug, System
 
 from .catalogue import OWN, WORKLOADS
-from .chosen_requests import chosen
+from .explicit_requests import chosen
 from .generators import Request
 from .hosts import Remote
+from .mode_names import world_of
 from .moves import parse
 from .probe import Probe
 from .workload import Workload
-from .world_names import world_of
 
 
 class Option(Struct, frozen=True):
@@ -62,7 +62,7 @@ def system_name(_: str, given: object) -> str:
         return public(given)
     if isinstance(given, System):
         return _place_of(given, "system")
-    raise mistaken("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
+    raise argument_error("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
 
 
 def workload_name(_: str, given: object) -> str | None:
@@ -70,7 +70,7 @@ def workload_name(_: str, given: object) -> str | None:
         return given
     if isinstance(given, Workload):
         return _place_of(given, "workload")
-    raise mistaken("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
+    raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
 
 
 def _place_of(given: System | Workload, what: str) -> str:
@@ -105,12 +105,12 @@ def bug_name(_: str, given: object) -> str | None:
         return given
     if isinstance(given, Bug):
         return given.name
-    raise mistaken("bug must be a name from `splitbrain list bugs`", given)
+    raise argument_error("bug must be a name from `splitbrain list bugs`", given)
 
 
 def upgrade(name: str, given: object) -> str:
     if not isinstance(given, str):
-        raise mistaken(f"{name} must be a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
+        raise argument_error(f"{name} must be a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
     return _text(name, given)
 
 
@@ -118,7 +118,9 @@ def file_patterns(name: str, given: object) -> str:
     """Absolute paths become relative, so that they also lead to the files in a bundle."""
     patterns = given.split(",") if isinstance(given, str) else [given] if isinstance(given, os.PathLike) else given
     if not isinstance(patterns, list | tuple) or not all(isinstance(each, str | os.PathLike) for each in patterns):
-        raise mistaken(f"{name} must be a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given)
+        raise argument_error(
+            f"{name} must be a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given
+        )
     return ",".join(os.path.relpath(each) if os.path.isabs(each) else os.fspath(each) for each in patterns)
 
 
@@ -127,7 +129,7 @@ def fault_names(name: str, given: object) -> str:
         return _text(name, os.fspath(given))
     if isinstance(given, list | tuple | Set) and all(isinstance(each, str) for each in given):
         return ",".join(sorted(given) if isinstance(given, Set) else given) or "none"
-    raise mistaken(
+    raise argument_error(
         "faults must be 'swarm', 'none', a list of fault names or splitbrain.Fault objects, or a file", given
     )
 
@@ -144,7 +146,7 @@ def schedule(_: str, given: object) -> tuple[Fault, ...]:
     faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
     for fault in faults:
         if not isinstance(fault, Fault):
-            raise mistaken("schedule must be a list of splitbrain.Fault", fault)
+            raise argument_error("schedule must be a list of splitbrain.Fault", fault)
     return tuple(replace(each, unit=at) if each.unit == UNNUMBERED else each for at, each in enumerate(faults))
 
 
@@ -175,7 +177,7 @@ def requests(_: str, given: object) -> tuple[Request, ...]:
 def trace(_: str, given: object) -> tuple[str, ...]:
     """The moves of a trace, one text for each."""
     if isinstance(given, str) or not isinstance(given, Iterable):
-        raise mistaken("trace must be a list of strings, as written by `splitbrain explore --emit-test`", given)
+        raise argument_error("trace must be a list of strings, as written by `splitbrain explore --emit-test`", given)
     return tuple(map(str, parse(given)))
 
 
@@ -185,25 +187,25 @@ def remote(_: str, given: object) -> Remote | None:
     hosts = (given,) if isinstance(given, str) else given
     if isinstance(hosts, list | tuple) and all(isinstance(host, str) for host in hosts):
         return Remote(hosts=tuple(hosts))
-    raise mistaken("remote must be a list of hosts, as in ['user@host:22']", given)
+    raise argument_error("remote must be a list of hosts, as in ['user@host:22']", given)
 
 
 def probe(_: str, given: object) -> Probe | None:
     if given is None or isinstance(given, Probe):
         return given
-    raise mistaken("probe is set by the command `splitbrain probe`", given)
+    raise argument_error("probe is set by the command `splitbrain probe`", given)
 
 
 def plan(_: str, given: object) -> Plan | None:
     if given is None or isinstance(given, Plan):
         return given
-    raise mistaken("plan must be the `plan` of an earlier result; pass a list of faults as `faults`", given)
+    raise argument_error("plan must be the `plan` of an earlier result; pass a list of faults as `faults`", given)
 
 
 def flag(name: str, given: object) -> bool:
     if given in (True, False):
         return bool(given)
-    raise mistaken(f"{name} must be True or False", given)
+    raise argument_error(f"{name} must be True or False", given)
 
 
 def count(name: str, given: Any) -> int:

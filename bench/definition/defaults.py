@@ -13,8 +13,8 @@ from splitbrain.systems.maelstrom import impatient, speaks
 
 from . import catalogue
 from .dates import SEEDED, usual_date
+from .mode_names import RUNNING
 from .network_names import AUTO
-from .world_names import RUNNING
 
 GENERAL: Final[Mapping[str, object]] = {
     "world": "simulated",

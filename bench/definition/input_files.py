@@ -1,6 +1,6 @@
 """Selects and hashes the project files that simulated programs have read.
 
-`own_files.py` sees only the files that Python source names. A run also depends on its *inputs*: for example, a module
+`user_files.py` sees only the files that Python source names. A run also depends on its *inputs*: for example, a module
 that `server.js` requires, or the program that a shell script starts. Only the simulator can observe these.
 """
 
@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from .catalogue import is_simulated_compose_file
-from .own_files import is_in_project, named_paths, own_files, short_hash
 from .project import project_root
 from .test import Test
+from .user_files import is_in_project, named_paths, own_files, short_hash
 
 
 def input_hashes(test: Test, files_read: Sequence[str]) -> dict[str, str]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models.model import Model
 from splitbrain.errors import ContractError
-from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation
 from splitbrain.support.loading import resolve
@@ -79,7 +79,7 @@ class Workload:
         for checker in self.checkers:
             if not callable(getattr(checker, "check", None)) or not hasattr(checker, "name"):
                 instead = "for example, use splitbrain.linearizable('register')"
-                raise mistaken("a checker must have a `name` and a `check` method", checker, instead)
+                raise argument_error("a checker must have a `name` and a `check` method", checker, instead)
 
     def __repr__(self) -> str:
         """Its name and summary in a line."""

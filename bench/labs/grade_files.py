@@ -8,7 +8,7 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 import msgspec
 
-from splitbrain.reports.words import printable
+from splitbrain.reports.formatting.text import printable
 
 from .exam import Exam
 from .grading import Grade, Mark

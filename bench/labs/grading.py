@@ -8,13 +8,13 @@ from pathlib import Path
 import msgspec
 
 from splitbrain.errors import ContractError, RunDirectoryError, UsageError, WorldError
-from splitbrain.reports.violation import violation_of
-from splitbrain.reports.words import encodable
+from splitbrain.reports.formatting.text import encodable
+from splitbrain.reports.model.violation import violation_of
 
 from ..definition.test import Test
-from ..directories.directory import REPORT, place
 from ..run import Recording, RunResult, run
-from ..worlds.crash import sentence_of
+from ..runtimes.crash import sentence_of
+from ..storage.run_directory import REPORT, run_path
 from .exam import Exam
 from .solutions import system_name
 
@@ -58,7 +58,7 @@ def with_page(exam: Exam, marked: Mark, folder: Path, runs: Path) -> Mark:
         return marked
     test = _test(exam, marked.number, folder, marked.seed)
     try:
-        kept = run(test, place(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
+        kept = run(test, run_path(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
     except RunDirectoryError:
         raise
     except Exception:  # The mark has the reason, and stands without a page.

@@ -5,24 +5,24 @@ from itertools import count
 from textwrap import shorten
 from typing import Any, Final, NoReturn
 
-from splitbrain.checkers.models.values import same, show
+from splitbrain.checkers.models.values import format_model_value, same
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.nemesis.topology import split
-from splitbrain.reports.violation import HANDOUT
-from splitbrain.reports.words import counted
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.violation import HANDOUT
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..driving.runner import Runner
-from ..worlds.actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
-from ..worlds.simulated.world import Simulation
-from ..worlds.world import World
+from ..runner.runner import Runner
+from ..runtimes.actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
+from ..runtimes.runtime import Runtime
+from ..runtimes.simulated.runtime import Simulation
 
 PATIENCE: Final = 10_000
 """The milliseconds within which an operation must be answered, unless a case says otherwise."""
@@ -38,7 +38,7 @@ def play(
     script: Callable[["Scenario"], None],
     rules: Callable[["Scenario"], Callable[[], None]] | None,
     runner: Runner,
-    world: World,
+    world: Runtime,
     test: Test,
 ) -> None:
     """Run a script to its end, or to the first demand that is not met."""
@@ -308,12 +308,14 @@ class Scenario:
         faults = ", ".join(f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None)
         self.fail(
             f"{_named(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
-            f"{counted(requests, 'message')}, and the servers have sent it {replies:,} "
+            f"{pluralize(requests, 'message')}, and the servers have sent it {replies:,} "
             f"({roles and f'roles: {roles}; '}faults still active: {faults or 'none'})",
             str(op.node),
         )
 
 
 def _named(op: Invocation) -> str:
-    arguments = ", ".join(shorten(show(each), 60, placeholder="…") for each in (op.key, op.input) if each is not None)
+    arguments = ", ".join(
+        shorten(format_model_value(each), 60, placeholder="…") for each in (op.key, op.input) if each is not None
+    )
     return f"{op.f}({arguments}) by {op.node} at {op.time / 1e9:.3f} s"

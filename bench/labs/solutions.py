@@ -14,7 +14,7 @@ from typing import Any
 from urllib.parse import quote, unquote
 
 from splitbrain.errors import UsageError
-from splitbrain.reports.words import encodable
+from splitbrain.reports.formatting.text import encodable
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance, everyone
 

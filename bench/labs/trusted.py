@@ -8,7 +8,7 @@ from splitbrain.systems.node import Message
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.storage import NodeStorage
 
-from ..worlds.nodes.host import Fitting, Host, NodeContext, Part
+from ..runtimes.nodes.host import Fitting, Host, NodeContext, Part
 from .sandbox.packing import Packer, class_of, signature_of
 
 _PACKER: Final = Packer(signature_of, class_of)

@@ -11,7 +11,7 @@ from typing import Any, Final, Self, TypeVar
 from splitbrain.errors import WorldError
 from splitbrain.support.interrupts import blocked
 
-from ..worlds.processes.workspace import die_with
+from ..runtimes.processes.workspace import die_with
 
 T = TypeVar("T")
 HASHES: Final = "PYTHONHASHSEED"

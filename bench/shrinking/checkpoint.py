@@ -10,11 +10,11 @@ from splitbrain.errors import UsageError
 from splitbrain.support import output_file
 
 from ..definition.test import Test
-from ..directories.kept_runs import decoded
-from ..directories.names import SHRINKING
-from ..driving.preparation import provenance_of
 from ..run import RunResult
-from ..worlds.provenance import Provenance
+from ..runner.preparation import provenance_of
+from ..runtimes.provenance import Provenance
+from ..storage.file_names import SHRINKING
+from ..storage.saved_runs import decoded
 
 FORMAT: Final = 1
 

@@ -2,11 +2,11 @@
 
 from msgspec.structs import replace
 
-from .clues import Clues
-from .steps import Proposals
+from .failure_hints import FailureHints
+from .passes import Candidates
 
 
-def without_rejections(clues: Clues) -> Proposals:
+def without_rejections(clues: FailureHints) -> Candidates:
     """Turn each rejecting partition into one that drops packets."""
     test = clues.run.test
     for rejecting in [fault for fault in test.schedule if fault.reject]:

@@ -19,11 +19,11 @@ from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Fault
 
 from ..definition.test import Test
-from ..driving.preparation import deploy, resolve
-from ..worlds.nodes.host import messages_of
-from ..worlds.nodes.links import NetworkProfile
-from .clues import Clues
-from .steps import whole
+from ..runner.preparation import deploy, resolve
+from ..runtimes.nodes.host import messages_of
+from ..runtimes.nodes.links import NetworkProfile
+from .failure_hints import FailureHints
+from .passes import whole
 
 FAMILIES: Final = ("messages.loss", "messages.delay", "messages.duplicate")
 MARGIN_NS: Final = 2 * NetworkProfile.slowest
@@ -36,7 +36,7 @@ MOST_FAULTS: Final = 64
 """A test with more specific faults would be harder to read and to shrink than the original."""
 
 
-def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operation]) -> Iterator[Test]:
+def with_specific_messages(clues: FailureHints, test: Test, operations: Sequence[Operation]) -> Iterator[Test]:
     """Limit the test's random message faults to the messages that they hit during these operations of the run.
 
     Each retry adds to the timing that must recur. So after the test with all those messages come tests with the
@@ -48,7 +48,7 @@ def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operat
             yield proposal
 
 
-def with_one_message_class(clues: Clues, test: Test) -> Iterator[Test]:
+def with_one_message_class(clues: FailureHints, test: Test) -> Iterator[Test]:
     """For each message class, the test with random message faults that hit most of that class throughout the run.
 
     This widens a race that depended on slow messages: a lost message arrives only with its retry.
@@ -68,7 +68,7 @@ def _random_faults(test: Test) -> list[Fault]:
     return [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
 
 
-def _limited_to(operations: Sequence[Operation], clues: Clues, test: Test) -> Test | None:
+def _limited_to(operations: Sequence[Operation], clues: FailureHints, test: Test) -> Test | None:
     """None if the faults hit no message of these operations, or too many."""
     random_faults = _random_faults(test)
     messages = [each for each in clues.run.timing.affected_messages if _may_belong_to(each, operations, clues)]
@@ -81,14 +81,14 @@ def _limited_to(operations: Sequence[Operation], clues: Clues, test: Test) -> Te
     return replace(test, schedule=whole((*others, *numbered)))
 
 
-def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], clues: Clues) -> bool:
+def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], clues: FailureHints) -> bool:
     """Whether it was sent during one of the operations, between servers or on a link of that operation's client."""
     clients = {message.src, message.dst} & {f"c{thread}" for thread in range(clues.run.test.clients)}
     running = (each for each in operations if each.invoked <= message.sent <= (each.completed or message.sent))
     return any(clients <= {each.node} for each in running)
 
 
-def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], clues: Clues) -> Iterator[Fault]:
+def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], clues: FailureHints) -> Iterator[Fault]:
     """One fault for each broadcast or single message that the random fault has hit."""
     receivers: defaultdict[tuple[int, str, str], set[str]] = defaultdict(set)
     for each in messages:

@@ -13,13 +13,13 @@ from typing import Final, NoReturn
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import SplitbrainError
-from splitbrain.support.interrupts import PRESSES, blocked, unblocked
+from splitbrain.support.interrupts import INTERRUPTS, blocked, unblocked
 
-from ..allowance import LOOK_EVERY
 from ..definition.test import Test
 from ..investigation import Watcher
 from ..run import Progress, RunResult, run
-from ..worlds.processes.workspace import die_with
+from ..runtimes.processes.workspace import die_with
+from ..time_budget import LOOK_EVERY
 
 CONFIGURATIONS: Final = 100_000
 """What judging one trial may take. There is no limit in seconds: it would not give the same result each time."""
@@ -57,7 +57,7 @@ class Workers:
 
     def close(self) -> None:
         """End all trials."""
-        with PRESSES.held():
+        with INTERRUPTS.held():
             self._keep_only([])
 
     def _keep_only(self, wanted: list[Test]) -> None:

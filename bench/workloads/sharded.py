@@ -18,7 +18,7 @@ from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
-from splitbrain.reports.words import counted
+from splitbrain.reports.formatting.text import pluralize
 
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
@@ -126,7 +126,7 @@ class OfModel:
                 yield master
             elif data.validity is Validity.VALID:
                 orders = sum(each.f in ORDERS for each in history)
-                yield replace(data, reason=f"{data.reason}; {counted(orders, 'shard master operation')} linearizable")
+                yield replace(data, reason=f"{data.reason}; {pluralize(orders, 'shard master operation')} linearizable")
             else:
                 yield data
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from splitbrain.bench.judging.judge import Asked, judge
+from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.engines import kernel
@@ -109,7 +109,7 @@ def of_history(history: History) -> bool | None:
 
 def of_file(path: str) -> bool | None:
     """What `splitbrain check` does, from the file on."""
-    *_, checked = judge(path, Asked(), Budget(seconds=None))
+    *_, checked = check_history(path, CheckOptions(), Budget(seconds=None))
     (verdict,) = checked.verdicts
     return {Validity.VALID: True, Validity.INVALID: False}.get(verdict.validity)
 

@@ -6,7 +6,7 @@
 
 namespace splitbrain {
 
-// What the instructions do is said in models/programs.py.
+// What the instructions do is said in models/bytecode.py.
 enum Do : int64_t { is, isnt, where, least, most, put, add, swap, append, take, drop, change, count, fail };
 
 struct Instruction {

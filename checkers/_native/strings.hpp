@@ -1,4 +1,4 @@
-// Finds the linearization of a string whose texts are written once. The method is that of specialists/strings.py.
+// Finds the linearization of a string whose texts are written once. The method is that of specialized/strings.py.
 //
 // The answers force one order. This code builds that order without looking for contradictions, and the verifier accepts
 // or rejects it. Python judges a string that gets no order here, and names the anomaly.

@@ -20,7 +20,7 @@ from ..data_types.counters import CHANGES
 from ..linearizability import linearizable
 from ..linearizability.engines.choose import decide
 from ..models import MODELS, Model, by_name
-from ..models.first_values import OF_VALUES, with_missing_keys
+from ..models.initial_values import OF_VALUES, with_missing_keys
 from ..models.model import ANY
 from ..models.operation_names import functions
 from ..models.values import canonical, is_default

@@ -6,13 +6,13 @@ from collections.abc import Callable, Hashable, Iterator
 from itertools import islice, pairwise
 from typing import Final
 
-from splitbrain.histories.column_functions import distinct, first_overlap, kinds, picked, rows_with, times_rise
+from splitbrain.histories.column_functions import distinct, first_overlap, kinds, rows_with, take_rows, times_rise
 from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value, is_of_lock
 
 from ..models.model import ANY, Anything
-from ..models.values import all_canonical, canonical, show
+from ..models.values import all_canonical, canonical, format_model_value
 
 DOUBTFUL: Final = (
     r"(?i)time[d -]*out|deadline|reset by peer|broken pipe|unexpected eof|connection (was )?(closed|lost|aborted)"
@@ -63,7 +63,8 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
     if found:
         yield (
             f"{_counted(len(found), 'operation')} failed with an indeterminate error (first: operation "
-            f"{found[0]}, {show(columns.values[columns.error[found[0]]])}); record such operations as info, unless "
+            f"{found[0]}, {format_model_value(columns.values[columns.error[found[0]]])}); "
+            "record such operations as info, unless "
             "the system guarantees that they had no effect"
         )
 
@@ -145,7 +146,7 @@ def nothing_acknowledged(columns: Columns) -> Iterator[str]:
     if len(columns) and OK not in columns.outcomes:
         errors = (columns.values[number] for number in reversed(columns.error))
         last_error = next(filter(None, errors), None)
-        hint = f"the last error was {show(last_error)}" if last_error else "check the client errors"
+        hint = f"the last error was {format_model_value(last_error)}" if last_error else "check the client errors"
         yield f"no operation succeeded, so there is nothing to check; {hint}"
 
 
@@ -154,15 +155,15 @@ def values_reused(columns: Columns) -> Iterator[str]:
     names = {"write", "put", "enqueue", "append", *(["add"] if _adds_elements(columns) else [])}
     mutators = {each for each in distinct(columns.f) if columns.values[each] in names}
     rows = rows_with(columns.f[:LOOKED_AT], mutators)
-    given = picked(columns.input, rows)
+    given = take_rows(columns.input, rows)
     of_rows, first = kinds(given)
-    written = all_canonical([columns.values[number] for number in picked(given, first)])
+    written = all_canonical([columns.values[number] for number in take_rows(given, first)])
     if len({*written}) < len(written):  # a value has several numbers
         numbers = {value: number for number, value in enumerate(written)}
-        given = picked(array("i", map(numbers.__getitem__, written)), of_rows)
+        given = take_rows(array("i", map(numbers.__getitem__, written)), of_rows)
     elif len(written) == len(rows):
         return
-    total, again = len(rows), len(rows) - len(kinds(picked(columns.key, rows), given)[1])
+    total, again = len(rows), len(rows) - len(kinds(take_rows(columns.key, rows), given)[1])
     if again > REUSED * total:
         yield (
             f"{again} of {total} writes repeat an earlier value; unique values make checks "

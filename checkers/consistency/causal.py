@@ -22,7 +22,7 @@ from splitbrain.histories.operation import Operation
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.values import canonical, show
+from ..models.values import canonical, format_model_value
 from ..orders.causal_past import CausalPast
 from ..signatures import Signature, Signatures
 from ..verdict import Verdict
@@ -46,7 +46,10 @@ class _Causal:
         unknown = "" if reads else "no read succeeded, so there is nothing to check"
         twice = repeated(history.operations)
         if twice is not None:
-            wrong, unknown = [], f"{show(twice.input)} was written twice, so reads cannot be matched to writes"
+            wrong, unknown = (
+                [],
+                f"{format_model_value(twice.input)} was written twice, so reads cannot be matched to writes",
+            )
         where = "across all keys" if self.together else "(checked per key)"
         return verdict(self.name, wrong, f"{reads} reads {where} are causally consistent", unknown=unknown)
 

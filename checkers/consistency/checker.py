@@ -28,7 +28,7 @@ from .causal_chains import CausalChains
 from .clients import rejoined
 from .levels import SESSIONS
 from .sequential import sequential
-from .sessions import Broken, as_violation, find_broken
+from .sessions import SessionViolation, as_violation, find_broken
 from .unclear_reads import Finding, decide, violation
 
 MOST: Final = 40
@@ -118,7 +118,7 @@ def _premises(wanted: Guarantee) -> Guarantee:
     return _OF_WRITES if wanted in _OF_READS else _OF_READS
 
 
-def _concerns(found: Broken, wanted: Guarantee) -> bool:
+def _concerns(found: SessionViolation, wanted: Guarantee) -> bool:
     """Whether the guarantee is broken, given those of the other kind."""
     given = wanted | _premises(wanted)
     return found.guarantees in given and (not found.guarantees or bool(found.guarantees & wanted))

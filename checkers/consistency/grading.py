@@ -24,7 +24,7 @@ from ..orders.versions import Versions, versions
 from ..verdict import Validity, Verdict
 from .clients import is_split
 from .sequential import Sequential, decide, ruled_out
-from .sessions import SINGLE, Broken, find_broken, sentence, status
+from .sessions import SINGLE, SessionViolation, find_broken, sentence, status
 from .sessions import as_data as broken_as_data
 from .staleness import Staleness, measure_register
 from .staleness import as_data as staleness_as_data
@@ -64,7 +64,7 @@ class Graded:
     traced: int
     untraced: int
     guarantees: Mapping[str, str]
-    broken: tuple[Broken, ...]
+    broken: tuple[SessionViolation, ...]
     staleness: tuple[Staleness, ...]
     repeated: int = 0
     """How many acknowledged writes have a value that is not unique."""
@@ -87,7 +87,7 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
     deadline = None if budget.seconds is None else monotonic() + budget.seconds
     judged, left_out = _judged(model, history, suspects)
     registers: dict[Value, tuple[Versions, VersionGraph]] = {}
-    broken: list[Broken] = []
+    broken: list[SessionViolation] = []
     if model.access is not None:
         chosen = History(tuple(operation for own in judged.values() for operation in own))
         registers = {each.key: (each, version_graph(each)) for each in versions(model, chosen)}

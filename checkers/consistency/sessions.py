@@ -69,7 +69,7 @@ class Step(Struct, frozen=True):
     newer: Operation
 
 
-class Broken(Struct, frozen=True):
+class SessionViolation(Struct, frozen=True):
     """Guarantees of which not all can hold on this key, though any fewer can. `cycle` shows it.
 
     No guarantee at all: there is no such order of the versions, whatever is guaranteed.
@@ -86,7 +86,7 @@ def sessions(model: Model) -> Checker:
     return _Sessions(model)
 
 
-def broken(model: Model, history: History) -> tuple[Broken, ...]:
+def broken(model: Model, history: History) -> tuple[SessionViolation, ...]:
     """The smallest sets of guarantees that do not hold, key by key, and what shows it.
 
     Those without an order are not repeated for orders in real time. Raises UsageError for a model that is no register.
@@ -96,7 +96,7 @@ def broken(model: Model, history: History) -> tuple[Broken, ...]:
 
 def find_broken(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
-) -> Iterator[Broken]:
+) -> Iterator[SessionViolation]:
     """The smallest sets that do not hold, apart from those that contain one of the same order that is known."""
     everywhere = _nodes(graph.cyclic)
     beside_the_graph = {
@@ -110,7 +110,7 @@ def find_broken(
         for guarantee, steps in beside_the_graph.items():
             if order in steps and {0, guarantee.value}.isdisjoint(found) and not graph.cycles(always, everywhere):
                 found.append(guarantee.value)
-                yield Broken(register.key, guarantee, order, steps[order])
+                yield SessionViolation(register.key, guarantee, order, steps[order])
         nodes = everywhere
         for sets in _SETS_BY_SIZE:
             alone = sum(guarantee.value for guarantee in SINGLE if guarantee.value in found)
@@ -123,7 +123,9 @@ def find_broken(
                 cyclic = graph.cycles(always | guarantees, nodes)
                 if cyclic:
                     found.append(guarantees)
-                    yield Broken(register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees))
+                    yield SessionViolation(
+                        register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees)
+                    )
 
 
 def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
@@ -249,13 +251,13 @@ class _Sessions(Struct, frozen=True):
         return Finding(Validity.VALID)
 
 
-def as_violation(model: Model, found: Broken, anomaly: str) -> Finding:
+def as_violation(model: Model, found: SessionViolation, anomaly: str) -> Finding:
     """The finding, with the operations of the cycle as evidence."""
     operations = (operation for step in found.cycle for operation in (step.older, step.newer) if operation)
     return violation(anomaly, [sentence(model, found)], operations)
 
 
-def status(guarantee: Guarantee, found: Sequence[Broken]) -> str:
+def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
     """`held` (nothing shows it broken), `broken`, `broken-in-real-time`, or `not-with:` and those that it excludes."""
     for order, name in (("any", "broken"), ("real-time", "broken-in-real-time")):
         if any(each.guarantees in (0, guarantee) and each.order == order for each in found):
@@ -266,13 +268,13 @@ def status(guarantee: Guarantee, found: Sequence[Broken]) -> str:
     return "held"
 
 
-def _says_more(one: Broken, two: Broken) -> bool:
+def _says_more(one: SessionViolation, two: SessionViolation) -> bool:
     """Whether fewer guarantees are broken in as many orders: the second then tells nothing of those left over."""
     fewer = one.guarantees & two.guarantees == one.guarantees != two.guarantees
     return fewer and one.order in ("any", two.order)
 
 
-def sentence(model: Model, found: Broken) -> str:
+def sentence(model: Model, found: SessionViolation) -> str:
     """What is broken and how that shows, for people."""
     titles = _titles(found.guarantees)
     if len(titles) > 1:
@@ -296,14 +298,14 @@ def _titles(guarantees: Guarantee) -> list[str]:
     return [each.title for each in SINGLE if each & guarantees]
 
 
-def _first_of_each_kind(found: Iterable[Broken]) -> list[Broken]:
-    kinds: dict[tuple[Guarantee, Order], Broken] = {}
+def _first_of_each_kind(found: Iterable[SessionViolation]) -> list[SessionViolation]:
+    kinds: dict[tuple[Guarantee, Order], SessionViolation] = {}
     for each in found:
         kinds.setdefault((each.guarantees, each.order), each)
     return list(kinds.values())
 
 
-def as_data(model: Model, found: Broken) -> dict[str, object]:
+def as_data(model: Model, found: SessionViolation) -> dict[str, object]:
     """A broken guarantee as `results.json` has it."""
     return {
         "guarantees": _titles(found.guarantees),

@@ -61,7 +61,7 @@ def decide(
     if certain.holds:
         if is_implied():
             return certain
-        with suppress(_SpentError):
+        with suppress(_LimitReachedError):
             if not (found := search.run(unclear)).lacks_premise:
                 return found
     return Finding(
@@ -81,7 +81,7 @@ def named(model: Model, operation: Operation) -> str:
     return f"{model.describe(operation)} by process {operation.process}{on_key(operation.key)}"
 
 
-class _SpentError(Exception):
+class _LimitReachedError(Exception):
     """The search has reached its limit of work or time."""
 
 
@@ -117,7 +117,7 @@ class _Search:
     def _tried(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
         self._tries -= 1
         if self._tries < 0 or (self._end is not None and monotonic() > self._end):
-            raise _SpentError
+            raise _LimitReachedError
         return self.judged(chosen)
 
     def _completed(self, chosen: ReadMap) -> Finding:

@@ -12,7 +12,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.values import canonical, show
+from ..models.values import canonical, format_model_value
 from ..signatures import Signature, Signatures
 from ..verdict import Verdict
 from . import counters, sets
@@ -32,7 +32,7 @@ class _Converged:
         for operation in history.operations:
             if operation.f == "read" and operation.input is not None:
                 last[operation.input, operation.key] = operation
-        unanswered = sorted({show(server) for (server, _), read in last.items() if read.outcome != "ok"})
+        unanswered = sorted({format_model_value(server) for (server, _), read in last.items() if read.outcome != "ok"})
         finals = [read for read in last.values() if read.outcome == "ok"]
         unknown = "" if finals and not unanswered else "the history has no final reads"
         if unanswered:
@@ -47,7 +47,7 @@ def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> 
     for read in finals:
         found = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
         wrong += [
-            ValueAnomaly(f"missing at {show(read.input)}", each.input, (each, read))
+            ValueAnomaly(f"missing at {format_model_value(read.input)}", each.input, (each, read))
             for each in added
             if each.precedes(read) and canonical(each.input) not in found
         ]
@@ -57,12 +57,12 @@ def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> 
 def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     last = {each.index for each in finals}
     wrong = [
-        ValueAnomaly(f"{missed} at {show(read.input)}", read.output, (read,))
+        ValueAnomaly(f"{missed} at {format_model_value(read.input)}", read.output, (read,))
         for read, bounds in counters.bounded(operations)
         if read.index in last and (missed := bounds.missed(read.output))
     ]
     wrong = wrong or [
-        ValueAnomaly(f"no sum of the additions at {show(read.input)}", read.output, (read,))
+        ValueAnomaly(f"no sum of the additions at {format_model_value(read.input)}", read.output, (read,))
         for read in finals
         if not counters.is_possible(read, operations)
     ]
@@ -95,7 +95,13 @@ def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]
         first = reads[0]
         other = next((each for each in reads if canonical(each.output) != canonical(first.output)), None)
         if other is not None:
-            wrong.append(ValueAnomaly(f"{show(first.input)} and {show(other.input)} differ", first.key, (first, other)))
+            wrong.append(
+                ValueAnomaly(
+                    f"{format_model_value(first.input)} and {format_model_value(other.input)} differ",
+                    first.key,
+                    (first, other),
+                )
+            )
     return wrong
 
 

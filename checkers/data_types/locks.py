@@ -18,7 +18,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.locks import require_tokens, token
-from ..models.refusals import without_refusals
+from ..models.try_lock import without_refusals
 from ..signatures import Signature, Signatures
 from ..verdict import Verdict
 

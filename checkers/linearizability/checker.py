@@ -21,15 +21,15 @@ from ..anomaly_names import anomaly_name
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
-from ..models.values import on_key, show
+from ..models.values import format_model_value, on_key
 from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
+from .columnar_pass import FIRST_LOOK, MORE, ColumnarResult, from_columns
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
-from .engines.meter import Reason
+from .engines.meter import StopReason
 from .engines.registers import is_register
-from .engines.table import BY_NAME
-from .in_columns import FIRST_LOOK, MORE, Known, from_columns
+from .engines.registry import BY_NAME
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
 
@@ -81,7 +81,7 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
     The verdict comes first, since finding evidence may take longer, and people wait.
     """
     clock, begun = Deadline(budget), process_time()
-    known = from_columns(model, history, clock) if engine is None else Known()
+    known = from_columns(model, history, clock) if engine is None else ColumnarResult()
     if known.is_all():
         with clock.stopped():
             yield known.judgements({})
@@ -122,12 +122,16 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         yield judgements()
 
 
-_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=Reason.TIME, engine="zones")
+_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=StopReason.TIME, engine="zones")
 """The result for objects that there was no time to look at."""
 
 
 def _first_look(
-    model: Model, present: Mapping[Value, Sequence[Operation]], known: Known, clock: Deadline, engine: str | None
+    model: Model,
+    present: Mapping[Value, Sequence[Operation]],
+    known: ColumnarResult,
+    clock: Deadline,
+    engine: str | None,
 ) -> dict[Value, EngineResult]:
     """A first look at each object, so that a hard one does not hide that another is invalid."""
     results: dict[Value, EngineResult] = {}
@@ -155,7 +159,7 @@ def _from_conflicts(
     evidence: dict[Value, Evidence] = {}
     if all(result.validity is not Validity.UNKNOWN for result in results.values()):
         return evidence
-    from .evidence.find import from_conflicts, from_stale_read, from_where_it_stopped
+    from .counterexample.find import from_conflicts, from_stale_read, from_where_it_stopped
 
     for key, result in results.items():
         if result.validity is Validity.UNKNOWN and not clock.spent():
@@ -226,7 +230,7 @@ def _decided(
     try:
         return decide(model, operations, budget, engine, stop)
     except InapplicableError as why:
-        to = "" if key is None else f" to key {show(key)}"
+        to = "" if key is None else f" to key {format_model_value(key)}"
         raise UsageError(f"engine {engine} does not apply{to}: {why}") from None
 
 
@@ -248,9 +252,9 @@ def decide(
     return result
 
 
-def _evidence_near(model: Model, history: History, known: Known, clock: Deadline) -> dict[Value, Evidence]:
+def _evidence_near(model: Model, history: History, known: ColumnarResult, clock: Deadline) -> dict[Value, Evidence]:
     """Evidence for registers in columns, from few operations of a long history; nothing if these do not suffice."""
-    from .evidence.local_search import culprit_in, evidence_near, is_read_and_written
+    from .counterexample.local_search import culprit_in, evidence_near, is_read_and_written
 
     if not all(is_read_and_written(register) for _, register in known.invalid.values()):
         return {}
@@ -278,7 +282,7 @@ def _add_evidence(
 
     `searched` is the processor time of the verdict. An engine that kept no partial linearization must search again.
     """
-    from .evidence.from_dead_end import counterexample
+    from .counterexample.from_dead_end import counterexample
 
     patience = _patience(clock.budget, sum(map(len, present.values())))
     overall, clock = clock.share(2 * (patience + searched)), clock.share(patience)
@@ -320,7 +324,7 @@ def _culprit(
     result: EngineResult,
     clock: Deadline,
 ) -> Operation | None:
-    from .evidence.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
+    from .counterexample.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
 
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return)
@@ -360,7 +364,7 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     return f"{result.reason}{got}; {advice_for(model, operations, result.limit)}"
 
 
-def _objects(model: Model, history: History, known: Known) -> dict[Value, list[Operation]]:
+def _objects(model: Model, history: History, known: ColumnarResult) -> dict[Value, list[Operation]]:
     """The operations of each object, without those known to be linearizable."""
     objects: dict[Value, list[Operation]] = {}
     if known.keys and len(known.valid) == len(known.keys):
@@ -409,10 +413,10 @@ class _Linearizable(Struct, frozen=True):
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         for judgements in judged:
-            from .evidence.allowed_answers import with_answers_at_ties
-            from .evidence.confirm import when
-            from .evidence.other_keys import with_other_keys
-            from .evidence.witnessed_losses import with_loss_first
+            from .counterexample.allowed_responses import with_answers_at_ties
+            from .counterexample.confirm import when
+            from .counterexample.other_keys import with_other_keys
+            from .counterexample.witnessed_losses import with_loss_first
 
             found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
             invalid_keys = [each.key for each in judgements if each.validity is Validity.INVALID]

@@ -26,7 +26,7 @@ from splitbrain.histories.operation import Operation, Outcome, Value
 from splitbrain.histories.value import to_value
 
 from ..models.model import ANY, Model, State
-from ..models.values import canonical, hashable, show
+from ..models.values import canonical, format_model_value, hashable
 from ..verdict import Violation
 
 CONFIGURATIONS: Final = 2_000
@@ -78,7 +78,7 @@ class Streaming:
                     event.operation, event.outcome, to_value(event.output), self._events
                 ):
                     self._objects[key] = None
-                    on = "" if key is None else f" on key {show(key)}"
+                    on = "" if key is None else f" on key {format_model_value(key)}"
                     return Violation("not linearizable" + on, event.operation, event.time)
             except _TooManyError:
                 self._objects[key] = None

@@ -8,16 +8,16 @@ from splitbrain.histories.operation import Operation
 from ..models.model import ANY, Model
 from ..models.step_kinds import kind_of
 from ..models.values import canonical
-from .engines.meter import Reason
+from .engines.meter import StopReason
 from .prepare import relevant
 
 _FAST_IF_UNIQUE = ("string", "set", "queue", "bag", "stack", "priority-queue")
 
 
-def advice_for(model: Model, operations: Sequence[Operation], limit: Reason) -> str:
+def advice_for(model: Model, operations: Sequence[Operation], limit: StopReason) -> str:
     """The remedies that apply, after the check has reached this limit."""
-    resource = "memory" if limit is Reason.MEMORY else "time"
-    raise_limit = "increase --max-states" if limit is Reason.CONFIGURATIONS else f"give the check more {resource}"
+    resource = "memory" if limit is StopReason.MEMORY else "time"
+    raise_limit = "increase --max-states" if limit is StopReason.CONFIGURATIONS else f"give the check more {resource}"
     return ", or ".join((raise_limit, *_remedies(model, relevant(model, operations))))
 
 

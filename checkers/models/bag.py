@@ -7,9 +7,9 @@ from typing import Final, cast
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CompiledStep, Instruction, NoProgramError, Opcode
 from .drains import as_dequeues
 from .model import ANY, Model, State, Step
-from .programs import Do, Instruction, NoProgramError, Programmed
 from .queues import anomaly, observes
 from .step_kinds import kind
 from .values import canonical
@@ -58,13 +58,13 @@ def program(operation: Operation) -> Sequence[Instruction]:
     """What the operation does to the cells: for each value how often it is there, and how many there are together."""
     if operation.f == "enqueue":
         step((), operation)  # which raises where nil is enqueued
-        return [Instruction(Do.ADD, canonical(operation.input), 1), Instruction(Do.ADD, SIZE, 1)]
+        return [Instruction(Opcode.ADD, canonical(operation.input), 1), Instruction(Opcode.ADD, SIZE, 1)]
     if operation.outcome != "ok":
         raise NoProgramError  # It takes any value.
     if operation.output is None:
-        return [Instruction(Do.IS, SIZE, 0)]
+        return [Instruction(Opcode.IS, SIZE, 0)]
     value = canonical(operation.output)
-    return [Instruction(Do.LEAST, value, 1), Instruction(Do.ADD, value, -1), Instruction(Do.ADD, SIZE, -1)]
+    return [Instruction(Opcode.LEAST, value, 1), Instruction(Opcode.ADD, value, -1), Instruction(Opcode.ADD, SIZE, -1)]
 
 
 def cells(state: tuple[Value, ...]) -> Mapping[object, object]:
@@ -72,4 +72,4 @@ def cells(state: tuple[Value, ...]) -> Mapping[object, object]:
     return {**Counter(map(canonical, state)), SIZE: len(state)}
 
 
-PROGRAMMED: Final = Programmed(step, program, cells, rest=0)
+PROGRAMMED: Final = CompiledStep(step, program, cells, rest=0)

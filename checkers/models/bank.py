@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation
 
+from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
 from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
-from .programs import CANNOT, Do, Instruction, Programmed
 
 
 def bank(accounts: int, balance: int) -> Model:
@@ -24,7 +24,7 @@ def bank(accounts: int, balance: int) -> Model:
         name="bank",
         functions=frozenset({"transfer", "read"}),
         initial=(balance,) * accounts,
-        step=Programmed(step, lambda operation: program(operation, accounts), lambda state: dict(enumerate(state))),
+        step=CompiledStep(step, lambda operation: program(operation, accounts), lambda state: dict(enumerate(state))),
         is_read=lambda operation: operation.f == "read",
         is_reset=lambda operation: operation.f == "hold",
         observes=lambda operation, mutator: observes(operation, mutator, accounts),
@@ -56,7 +56,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 def program(operation: Operation, accounts: int) -> Sequence[Instruction]:
     """What the operation does to the accounts, a cell each."""
     if operation.f == "hold":
-        return [Instruction(Do.PUT, *each) for each in enumerate(cast("tuple[int, ...]", operation.input))]
+        return [Instruction(Opcode.PUT, *each) for each in enumerate(cast("tuple[int, ...]", operation.input))]
     numbers = arguments(operation, accounts)
     if operation.f == "read":
         if operation.outcome != "ok":
@@ -64,10 +64,10 @@ def program(operation: Operation, accounts: int) -> Sequence[Instruction]:
         found = operation.output
         if not isinstance(found, tuple) or len(found) != len(numbers):
             return CANNOT
-        return [Instruction(Do.IS, *each) for each in zip(numbers, found, strict=True)]
+        return [Instruction(Opcode.IS, *each) for each in zip(numbers, found, strict=True)]
     source, target, amount = numbers
-    covered = [Instruction(Do.LEAST, source, amount)] if operation.f == "transfer" else []
-    return [*covered, Instruction(Do.ADD, source, -amount), Instruction(Do.ADD, target, amount)]
+    covered = [Instruction(Opcode.LEAST, source, amount)] if operation.f == "transfer" else []
+    return [*covered, Instruction(Opcode.ADD, source, -amount), Instruction(Opcode.ADD, target, amount)]
 
 
 def observes(operation: Operation, mutator: Operation, accounts: int) -> bool:

@@ -15,10 +15,10 @@ from splitbrain.errors import OperationError
 from splitbrain.histories.formats.field_names import NAMES, stem
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CompiledStep, Instruction, NoProgramError, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed, with_values
-from .programs import Do, Instruction, NoProgramError, Programmed
-from .values import show
+from .values import format_model_value
 
 Account: TypeAlias = "tuple[Value, int, int | None]"
 """An account: its name, and what it holds. Of one that nobody has read: what was added to it, and the least of that."""
@@ -44,7 +44,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         name="bank",
         functions=frozenset({"transfer", "read"}),
         initial=(),
-        step=Programmed(
+        step=CompiledStep(
             accounts.step, accounts.program, cells=lambda _: dict[object, object](first.items()), rest=balance or 0
         ),
         is_read=lambda operation: balance is not None and operation.f == "read",
@@ -56,7 +56,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
         assumes="" if balance is not None else "initial balances are inferred from the first reads",
         describe_state=lambda state: ", ".join(
-            f"{show(name)} {'holds' if least is None else 'changed by'} {held}"
+            f"{format_model_value(name)} {'holds' if least is None else 'changed by'} {held}"
             for name, held, least in cast("tuple[Account, ...]", state)
         ),
     )
@@ -114,21 +114,21 @@ class _Accounts(Struct, frozen=True):
         credit = _credit(operation) if unknown and self.overdraft else 0
         if operation.f == "hold":
             pairs = cast("Held", operation.input)
-            known = [Instruction(Do.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
-            return [*known, *(Instruction(Do.PUT, name, held + credit) for name, held in pairs)]
+            known = [Instruction(Opcode.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
+            return [*known, *(Instruction(Opcode.PUT, name, held + credit) for name, held in pairs)]
         if operation.f == "read":
             if not unknown:
-                return [Instruction(Do.IS, *pair) for pair in _found(operation)]
-            count = Do.COUNT  # the members of an enum are slow to look up
+                return [Instruction(Opcode.IS, *pair) for pair in _found(operation)]
+            count = Opcode.COUNT  # the members of an enum are slow to look up
             return [Instruction(count, name, held + credit, (name, "known")) for name, held in _found(operation)]
         instructions = []
         for name, change in _changes(operation):
             if unknown and operation.f == "transfer":
-                instructions.append(Instruction(Do.CHANGE, name, change, (name, "known")))
+                instructions.append(Instruction(Opcode.CHANGE, name, change, (name, "known")))
             elif change < 0 and operation.f == "transfer" and not self.overdraft:
-                instructions += [Instruction(Do.LEAST, name, -change), Instruction(Do.ADD, name, change)]
+                instructions += [Instruction(Opcode.LEAST, name, -change), Instruction(Opcode.ADD, name, change)]
             else:
-                instructions.append(Instruction(Do.ADD, name, change))
+                instructions.append(Instruction(Opcode.ADD, name, change))
         return instructions
 
 

@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.value import to_value
 from splitbrain.support.loading import resolve
 
@@ -28,7 +28,7 @@ def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
     def told(text: str) -> Model:
         initial, make = _first(text, integer), resolve(home, __package__)
         by_key = isinstance(initial, dict)
-        model: Model = resolve(".first_values:by_key", __package__)(make, initial) if by_key else make(initial)
+        model: Model = resolve(".initial_values:by_key", __package__)(make, initial) if by_key else make(initial)
         return model
 
     return told
@@ -230,7 +230,7 @@ def model_of(given: object) -> Model:
         return by_name(given)
     if not isinstance(given, Model):
         instead = f"call it, as in {given.__name__}()" if isinstance(given, FunctionType) else ""
-        raise mistaken("a model must be a splitbrain.Model or a name such as 'register'", given, instead)
+        raise argument_error("a model must be a splitbrain.Model or a name such as 'register'", given, instead)
     return given
 
 

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation
 
+from .bytecode import CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed
-from .programs import Do, Instruction, Programmed
 from .step_kinds import kind
 
 
@@ -48,15 +48,15 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 def program(operation: Operation) -> Sequence[Instruction]:
     """What the operation does to the sum, the only cell."""
-    found = [Instruction(Do.IS, 0, operation.output)] if operation.outcome == "ok" else []
+    found = [Instruction(Opcode.IS, 0, operation.output)] if operation.outcome == "ok" else []
     if operation.f == "read":
         return found
     if operation.f == "set":
-        return [Instruction(Do.PUT, 0, operation.input)]
-    return [Instruction(Do.ADD, 0, change(operation)), *(found if operation.output is not None else ())]
+        return [Instruction(Opcode.PUT, 0, operation.input)]
+    return [Instruction(Opcode.ADD, 0, change(operation)), *(found if operation.output is not None else ())]
 
 
-PROGRAMMED: Final = Programmed(step, program, cells=lambda state: {0: state})
+PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: state})
 
 
 def change(operation: Operation) -> int:

@@ -17,7 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 from .drains import InTurn
 from .model import Adapted, Model, State, Step
 from .object_stores import Stored
-from .operation_names import reworded
+from .operation_names import map_operations
 from .queues import PROGRAMMED
 from .values import canonical, same
 
@@ -46,7 +46,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         has_number = each.index in counts or (each.f in changes and isinstance(each.output, int))
         return structs.replace(each, output=counts.get(each.index)) if has_number else each
 
-    return Adapted(_counting(adapted.model, changes), reworded(adapted.history, counted), adapted.notes)
+    return Adapted(_counting(adapted.model, changes), map_operations(adapted.history, counted), adapted.notes)
 
 
 def _are_all_new(history: History) -> bool:

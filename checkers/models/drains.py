@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CompiledStep, Instruction, Opcode
 from .model import Adapted, Model, State, Step
 from .operation_names import functions
-from .programs import Do, Instruction, Programmed
 
 Event: TypeAlias = tuple[int, int, int, bool]
 """Position of the drain or of the operation, place within it, number of the operation, and whether it returns."""
@@ -60,14 +60,14 @@ def as_dequeues(model: Model, history: History) -> Adapted:
     return Adapted(in_turn(model, turns) if turns else model, history.with_operations(_in_order(operations, events)))
 
 
-class InTurn(Programmed, frozen=True, kw_only=True, eq=False):
+class InTurn(CompiledStep, frozen=True, kw_only=True, eq=False):
     """The step of a queue on which the dequeues of one drain take effect in their order.
 
     Its state also has the last turn of each drain. After it come later ones only, but not all of them: so a sequence
     stays legal where operations are left out, as far as the queue's own step, `plain`, lets them go.
     """
 
-    plain: Programmed
+    plain: CompiledStep
     turns: Turns
 
     @property
@@ -77,7 +77,7 @@ class InTurn(Programmed, frozen=True, kw_only=True, eq=False):
 
 def in_turn(model: Model, turns: Turns) -> Model:
     """The model of a queue, with the turns of its dequeues."""
-    plain = cast("Programmed", model.step)
+    plain = cast("CompiledStep", model.step)
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         inner, reached = cast("tuple[State, Reached]", state)
@@ -94,7 +94,7 @@ def in_turn(model: Model, turns: Turns) -> Model:
         if turn is None:
             return plain.program(operation)
         cell = ("drain", turn.drain)
-        reach = Instruction(Do.MOST, cell, turn.place - 1), Instruction(Do.PUT, cell, turn.place)
+        reach = Instruction(Opcode.MOST, cell, turn.place - 1), Instruction(Opcode.PUT, cell, turn.place)
         return [*reach, *plain.program(operation)]
 
     def cells(state: tuple[State, Reached]) -> Mapping[object, object]:

@@ -12,7 +12,7 @@ from splitbrain.support.loading import resolve
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, renamed
 from .step_kinds import kind
-from .values import canonical, show
+from .values import canonical, format_model_value
 
 
 def grow_only_set() -> Model:
@@ -30,7 +30,9 @@ def grow_only_set() -> Model:
         others=frozenset({"get", "remove", "contains"}),
         summary="initially empty; add, remove → whether it changed; contains; read → all elements, in any order",
         anomaly=anomaly,
-        describe_state=lambda state: "{" + ", ".join(sorted(map(show, cast("frozenset[Hashable]", state)))) + "}",
+        describe_state=lambda state: (
+            "{" + ", ".join(sorted(map(format_model_value, cast("frozenset[Hashable]", state)))) + "}"
+        ),
     )
 
 

@@ -16,9 +16,9 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from . import stale_or_lost
+from .bytecode import CompiledStep, Elements, Instruction, Opcode, listed
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values
-from .programs import Do, Elements, Instruction, Programmed, listed
 from .registers import NAMES, register
 from .step_kinds import kind
 from .store import store
@@ -107,15 +107,15 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 def program(operation: Operation) -> Sequence[Instruction]:
     """What the operation does to the string, a list of characters in the only cell."""
-    found = [Instruction(Do.IS, 0, listed(operation.output, str))] if operation.outcome == "ok" else []
+    found = [Instruction(Opcode.IS, 0, listed(operation.output, str))] if operation.outcome == "ok" else []
     if operation.f == "get":
         return found
     if operation.f == "put":
-        return [Instruction(Do.PUT, 0, Elements(text(operation)))]
-    return [Instruction(Do.APPEND, 0, Elements(text(operation))), *(found if operation.output is not None else ())]
+        return [Instruction(Opcode.PUT, 0, Elements(text(operation)))]
+    return [Instruction(Opcode.APPEND, 0, Elements(text(operation))), *(found if operation.output is not None else ())]
 
 
-PROGRAMMED: Final = Programmed(step, program, cells=lambda state: {0: listed(state, str)})
+PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: listed(state, str)})
 
 
 def text(operation: Operation) -> str:

@@ -13,7 +13,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .model import Adapted, Model
-from .refusals import without_refusals
+from .try_lock import without_refusals
 from .values import canonical
 
 NOTE = "the values of acquire and release were interpreted as the names of {} locks; for one lock, use {}:single"

@@ -16,7 +16,7 @@ from splitbrain.histories.operation import Operation, Value
 from . import lock_names
 from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe
-from .values import show
+from .values import format_model_value
 
 LOCK: Final = frozenset({"acquire", "release"})
 
@@ -123,7 +123,10 @@ def require_tokens(history: History) -> None:
     answered = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
     others = [each for each in answered if token(each) is None]
     if 0 < len(others) < len(answered):
-        why = f"acquire returned {show(others[0].output)}, but other acquires returned an integer fencing token"
+        why = (
+            f"acquire returned {format_model_value(others[0].output)}, "
+            "but other acquires returned an integer fencing token"
+        )
         raise AnswerError(f"operation {others[0].index}: {why}", others[0].index)
 
 

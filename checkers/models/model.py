@@ -7,11 +7,11 @@ from typing import Any, Final, TypeAlias
 from msgspec import Struct
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.argument_errors import argument_error
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .values import canonical, same, show
+from .values import canonical, format_model_value, same
 
 
 class Anything:
@@ -52,13 +52,13 @@ class Marks(Struct, frozen=True):
 def describe(operation: Operation) -> str:
     """One short line: `write(3)`, `read() → 3`, `cas(1, 2) → ?` for an unknown outcome, `→ refused` for a failure."""
     value = operation.input
-    arguments = "" if value is None and operation.f in ("read", "get") else show(value)
+    arguments = "" if value is None and operation.f in ("read", "get") else format_model_value(value)
     call = f"{operation.f}({arguments[1:-1] if isinstance(value, tuple) else arguments})"
     if operation.outcome == "info":
         return f"{call} → ?"
     if operation.outcome == "fail":
         return f"{call} → refused"
-    return call if operation.output is None and arguments else f"{call} → {show(operation.output)}"
+    return call if operation.output is None and arguments else f"{call} → {format_model_value(operation.output)}"
 
 
 Anomaly: TypeAlias = tuple[str, tuple[Operation, ...]]
@@ -150,7 +150,7 @@ class Model:
     assumes: str = ""
     anomaly: Callable[[Operation, Sequence[Operation], Sequence[Operation]], Anomaly] = unnamed
     describe: Callable[[Operation], str] = describe
-    describe_state: Callable[[State], str] = show
+    describe_state: Callable[[State], str] = format_model_value
     specialised: "Callable[[Sequence[Operation]], Model] | None" = None
     marks: Callable[[Operation], Marks] = lambda _: Marks()
     fits: Callable[[Operation], bool] = lambda _: True
@@ -164,7 +164,7 @@ class Model:
         ):
             raise UsageError("a model needs a name and a set of operation names: Model('tally', {'add', 'read'}, …)")
         if not callable(self.step):
-            raise mistaken("the `step` of a model must be a function of a state and an operation", self.step)
+            raise argument_error("the `step` of a model must be a function of a state and an operation", self.step)
         _require_hash(self.initial)
         object.__setattr__(self, "functions", frozenset(self.functions))
 
@@ -206,7 +206,7 @@ def _require_hash(state: object) -> None:
         hash(state)
     except TypeError:
         instead = "use a tuple or a frozenset"
-        raise mistaken("the state of a model must be hashable", state, instead) from None
+        raise argument_error("the state of a model must be hashable", state, instead) from None
 
 
 def _received(data: bytes) -> Model:

@@ -10,17 +10,17 @@ from typing import Any, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.column_functions import distinct
-from splitbrain.histories.formats.vocabulary import COUNTING, WRITING
+from splitbrain.histories.field_mapping import FieldMapping
+from splitbrain.histories.formats.vocabulary import COUNTER_OPS, WRITE_OPS
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.operation import Value
-from splitbrain.histories.reading import Reading
 from splitbrain.support.loading import resolve
 
 from .catalogue import ADVICE, MODELS, NoModelError, by_name
 from .model import Model
 from .multi_register import is_transaction
-from .operation_names import OK, answers, functions, have_no_input, inputs
+from .operation_names import OK, functions, have_no_input, inputs, outputs_of
 
 READS: Final = frozenset({"read", "get"})
 _NOTHING: Final = (None, "", ())
@@ -35,8 +35,8 @@ def infer(history: History) -> Model:
     names = functions(history)
     if names and names <= READS:
         raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
-    writing = frozenset({f for f in names if f in WRITING and names.isdisjoint(("remove", "contains"))})
-    if writing and have_no_input(history, writing) and any(answers(history, f) - {None} for f in writing):
+    writing = frozenset({f for f in names if f in WRITE_OPS and names.isdisjoint(("remove", "contains"))})
+    if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
         those = ", ".join(sorted(writing))
         raise NoModelError(f"{those} has no input, and no model checks values that the system chooses: {ADVICE}")
     models: dict[str, Model] = {}
@@ -66,7 +66,7 @@ def infer(history: History) -> Model:
     raise NoModelError(f"the values read do not match the writes of a {known[0]} or a similar model: {ADVICE}")
 
 
-def recorded(history: History, reading: "Reading | None" = None) -> Model:
+def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     """The model that knows the operations, as in `infer`, holding what the recorder says. Raises `NoModelError`."""
     has_tags = reading is not None and bool(reading.fields.get("tag"))  # even if reads show none that a write got
     model = (
@@ -78,10 +78,10 @@ def recorded(history: History, reading: "Reading | None" = None) -> Model:
             return by_name("mutex:anybody")
         if reading and model.name == "kv" and reading.fields.get("found"):  # then "" does not stand for nothing
             return by_name("kv:null")
-        is_counter = model.name == "rmw-register" and functions(history) <= COUNTING | READS | {"add"}
-        starts_at_zero = is_counter and not any(None in answers(history, f) for f in READS)
+        is_counter = model.name == "rmw-register" and functions(history) <= COUNTER_OPS | READS | {"add"}
+        starts_at_zero = is_counter and not any(None in outputs_of(history, f) for f in READS)
         return by_name("rmw-register:0") if starts_at_zero else model
-    from .first_values import model_with  # few histories have any
+    from .initial_values import model_with  # few histories have any
 
     try:
         return model_with(model, history)
@@ -129,7 +129,7 @@ def versioned(history: History) -> bool:
     rows = zip(columns.f, columns.input, strict=True)
     if not puts or not all(_has_version(columns.values[given]) for f, given in rows if f in puts):
         return False
-    found = answers(history, "get")
+    found = outputs_of(history, "get")
     return all(map(_has_version, found)) and not found & inputs(history, {"put"})
 
 
@@ -138,9 +138,9 @@ def tagged(history: History) -> bool:
     names = functions(history)
     if names & {"create", "put-if", "delete-if"}:
         return True
-    found = {each for f in names & READS for each in answers(history, f)} - {None}
+    found = {each for f in names & READS for each in outputs_of(history, f)} - {None}
     tags = {each[1] if isinstance(each, tuple) and len(each) == 2 else None for each in found}
-    return None not in tags and not tags.isdisjoint(answers(history, "put") | answers(history, "write"))
+    return None not in tags and not tags.isdisjoint(outputs_of(history, "put") | outputs_of(history, "write"))
 
 
 def transactions(history: History) -> bool:
@@ -151,8 +151,8 @@ def transactions(history: History) -> bool:
 
 def elements(history: History) -> bool:
     """Whether reads answer lists, or nothing, and what is in them can have been added."""
-    found = (answers(history, "read") | answers(history, "get")) - {None}
-    if not found and any(type(each) is int and each > len(history) for each in answers(history, "add")):
+    found = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
+    if not found and any(type(each) is int and each > len(history) for each in outputs_of(history, "add")):
         return False  # a sum, because no set has so many elements
     lists = [each for each in found if isinstance(each, tuple)]
     shown = {isinstance(element, tuple) for each in lists for element in each}
@@ -162,13 +162,13 @@ def elements(history: History) -> bool:
 
 def single_elements(history: History) -> bool:
     """Whether dequeues answer one element each, and not batches."""
-    found = {*map(type, answers(history, "dequeue") - {None})}
+    found = {*map(type, outputs_of(history, "dequeue") - {None})}
     return found != {tuple} or tuple in map(type, inputs(history, {"enqueue"}))
 
 
 def fences(history: History) -> bool:
     """Whether all locks that were given out came with a fencing token that is called so."""
-    found = answers(history, "acquire")
+    found = outputs_of(history, "acquire")
     return bool(found) and all(isinstance(each, tuple) and any(map(_is_fence, each)) for each in found)
 
 
@@ -183,7 +183,7 @@ def no_fences(history: History) -> bool:
 
 def sums(history: History) -> bool:
     """Whether reads answer integers, or nothing."""
-    found = (answers(history, "read") | answers(history, "get")) - {None}
+    found = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
     return not found or any(type(each) is int for each in found)
 
 

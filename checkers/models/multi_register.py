@@ -14,10 +14,10 @@ from splitbrain.errors import AnswerError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .echoes import invented
+from .bytecode import CANNOT, CompiledStep, Elements, Instruction, Opcode, listed
 from .model import ANY, Adapted, Model, State, Step
-from .programs import CANNOT, Do, Elements, Instruction, Programmed, listed
-from .values import canonical, same, show
+from .transaction_responses import invented
+from .values import canonical, format_model_value, same
 
 Micro: TypeAlias = "tuple[str, Value, Value]"
 READS: Final = ("r", "read")
@@ -30,7 +30,7 @@ def multi_register() -> Model:
         name="multi-register",
         functions=frozenset({"txn", "read", "write"}),
         initial=(),
-        step=Programmed(step, program, cells, rest=Elements(()), agrees=agrees),
+        step=CompiledStep(step, program, cells, rest=Elements(()), agrees=agrees),
         is_read=lambda operation: all(name in READS for name, _, _ in steps(operation)),
         observes=observes,
         agrees=agrees,
@@ -38,7 +38,8 @@ def multi_register() -> Model:
         assumes="requires strict serializability; Elle checks weaker levels",
         summary='lists of ["r", key, null], ["w", key, value], ["append", key, element], each applied atomically',
         describe_state=lambda state: ", ".join(
-            f"{show(key)} = {show(value)}" for key, value in cast("tuple[tuple[Value, Value], ...]", state)
+            f"{format_model_value(key)} = {format_model_value(value)}"
+            for key, value in cast("tuple[tuple[Value, Value], ...]", state)
         ),
     )
 
@@ -80,11 +81,11 @@ def program(operation: Operation) -> Sequence[Instruction]:
         if name in READS:
             answer = next(answers)
             if known:
-                instructions.append(Instruction(Do.IS, canonical(key), _held(answer)))
+                instructions.append(Instruction(Opcode.IS, canonical(key), _held(answer)))
         elif name in WRITES:
-            instructions.append(Instruction(Do.PUT, canonical(key), _held(value)))
+            instructions.append(Instruction(Opcode.PUT, canonical(key), _held(value)))
         else:
-            instructions.append(Instruction(Do.APPEND, canonical(key), Elements((value,))))
+            instructions.append(Instruction(Opcode.APPEND, canonical(key), Elements((value,))))
     return instructions
 
 

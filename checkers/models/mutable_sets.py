@@ -12,9 +12,9 @@ from splitbrain.histories.operation import Operation, Value
 
 from . import grow_only_sets
 from .model import Adapted, Model, Step
-from .operation_names import functions, have_no_input, reworded
+from .operation_names import functions, have_no_input, map_operations
 from .step_kinds import kind_of
-from .values import canonical, same, show
+from .values import canonical, format_model_value, same
 
 _CHANGES: Final = ("add", "remove")
 
@@ -27,7 +27,7 @@ def adapt(model: Model, history: History) -> Adapted:
     if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
         if "read" in functions(history) or any(each.key is None for each in history):
             raise HistoryError("remove and contains have no element: specify its field with --fields input=NAME")
-        history = reworded(history, lambda each: replace(each, input=None))
+        history = map_operations(history, lambda each: replace(each, input=None))
     whole = Model(
         model.name,
         {"read", "contains", *_CHANGES},
@@ -57,11 +57,14 @@ def _with_booleans(history: History) -> History:
         if operation.f in echoing or (operation.f in _CHANGES and operation.output is None):
             return replace(operation, output=None)
         if operation.output not in (0, 1):
-            what = f"operation {operation.index}: {operation.f} returns {show(operation.output)}, not true or false"
+            what = (
+                f"operation {operation.index}: {operation.f} returns {format_model_value(operation.output)}, "
+                "not true or false"
+            )
             raise AnswerError(f"{what}: name its response with --fields output=NAME or --answers", operation.index)
         return replace(operation, output=bool(operation.output))
 
-    return reworded(history, normalized)
+    return map_operations(history, normalized)
 
 
 def _step(elements: frozenset[Hashable], operation: Operation) -> tuple[Step, ...]:

@@ -30,9 +30,9 @@ from splitbrain.histories.operation import Operation, Value
 
 from .model import ANY, Access, Adapted, Anomaly, Anything, Marks, Model, Step
 from .object_requests import EXISTS, FUNCTIONS, Expected, Request, content_and_tag, request_of
-from .operation_names import answers, functions, inputs, renamed, with_values
+from .operation_names import functions, inputs, outputs_of, renamed, with_values
 from .step_kinds import kind
-from .values import canonical, same, show
+from .values import canonical, format_model_value, same
 
 NAMES: Final = {"read": "get", "write": "put"}
 
@@ -289,10 +289,10 @@ def adapt(model: Model, history: History) -> Adapted:
     history = renamed(history, NAMES)
     if functions(history) & {"put-if", "delete-if"}:
         return Adapted(model, history)
-    written, found = inputs(history, {"put", "create"}) - {None}, answers(history, "get") - {None}
+    written, found = inputs(history, {"put", "create"}) - {None}, outputs_of(history, "get") - {None}
     if found and not found & written and all(isinstance(each, tuple) for each in found):
         return Adapted(model, history)
-    if previous := (answers(history, "create") & written) - {False, True}:
+    if previous := (outputs_of(history, "create") & written) - {False, True}:
         index = next(each.index for each in history if each.f == "create" and each.output in previous)
         raise AnswerError(f"operation {index}: a create must return a tag or a boolean, not the content", index)
 
@@ -316,4 +316,8 @@ def describe_state(state: Hashable) -> str:
     assert isinstance(state, Stored)
     if not state.exists:
         return "no object"
-    return show(state.content) if state.tag is None else f"{show(state.content)} with the tag {show(state.tag)}"
+    return (
+        format_model_value(state.content)
+        if state.tag is None
+        else f"{format_model_value(state.content)} with the tag {format_model_value(state.tag)}"
+    )

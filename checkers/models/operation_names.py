@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
-from splitbrain.histories.column_functions import distinct, kinds, picked, rows_with
+from splitbrain.histories.column_functions import distinct, kinds, rows_with, take_rows
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -22,7 +22,7 @@ def functions(history: History) -> frozenset[str]:
     return frozenset(f for f, _ in history.counts)
 
 
-def answers(history: History, f: str) -> frozenset[Value]:
+def outputs_of(history: History, f: str) -> frozenset[Value]:
     """All that operations `f` answered. (1 stands for True and 1.0 too, as in any set.)"""
     return frozenset(listed_answers(history, f))
 
@@ -36,13 +36,15 @@ def listed_answers(history: History, f: str) -> list[Value]:
     """The same as `answers` without hashing them, so that some may appear twice."""
     columns = history.columns
     rows = _rows_of(columns, {f})
-    return _listed(columns, picked(picked(columns.output, rows), rows_with(picked(columns.outcome, rows), {OK})))
+    return _listed(
+        columns, take_rows(take_rows(columns.output, rows), rows_with(take_rows(columns.outcome, rows), {OK}))
+    )
 
 
 def listed_inputs(history: History, names: Set[str]) -> list[Value]:
     """The same for `inputs`."""
     columns = history.columns
-    return _listed(columns, picked(columns.input, _rows_of(columns, names)))
+    return _listed(columns, take_rows(columns.input, _rows_of(columns, names)))
 
 
 def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
@@ -51,7 +53,7 @@ def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
 
 def _listed(columns: Columns, cells: "array[int]") -> list[Value]:
     values = columns.values
-    return [values[number] for number in picked(cells, kinds(cells)[1])]
+    return [values[number] for number in take_rows(cells, kinds(cells)[1])]
 
 
 def have_no_input(history: History, names: Set[str]) -> bool:
@@ -67,7 +69,7 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
     if not names.keys() & functions(history):
         return history
     if not history.is_whole:
-        return reworded(history, lambda each: replace(each, f=names.get(each.f, each.f)))
+        return map_operations(history, lambda each: replace(each, f=names.get(each.f, each.f)))
     columns = history.columns
     values = [*columns.values]
     numbers: dict[int, int] = {}
@@ -77,12 +79,12 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
             numbers[number] = len(values)
             values.append(name)
     kind, first = kinds(columns.f)
-    f = picked(array("i", [numbers.get(number, number) for number in picked(columns.f, first)]), kind)
+    f = take_rows(array("i", [numbers.get(number, number) for number in take_rows(columns.f, first)]), kind)
     renamed = replace(columns, f=f, values=values)
     return history.with_columns(renamed)
 
 
-def reworded(history: History, word: Callable[[Operation], Operation]) -> History:
+def map_operations(history: History, word: Callable[[Operation], Operation]) -> History:
     """The history with each operation in other words; its place stays what it is."""
     return history.with_operations(map(word, history.operations))
 
@@ -93,10 +95,10 @@ def with_values(history: History, word: Callable[[Operation], Operation]) -> His
     It is called once for all operations that are equal in these four.
     """
     if not history.is_whole:
-        return reworded(history, word)
+        return map_operations(history, word)
     columns = history.columns
     kind, first = kinds(columns.f, columns.outcome, columns.input, columns.output)
-    values, given, answered = [*columns.values], picked(columns.input, first), picked(columns.output, first)
+    values, given, answered = [*columns.values], take_rows(columns.input, first), take_rows(columns.output, first)
     with without_collector():
         for place, each in enumerate(map(word, columns.operations(first))):
             for numbers, value in ((given, each.input), (answered, each.output)):
@@ -104,7 +106,7 @@ def with_values(history: History, word: Callable[[Operation], Operation]) -> His
                     numbers[place] = 0 if value is None else len(values)
                     values.append(value)
     return history.with_columns(
-        replace(columns, input=picked(given, kind), output=picked(answered, kind), values=values)
+        replace(columns, input=take_rows(given, kind), output=take_rows(answered, kind), values=values)
     )
 
 

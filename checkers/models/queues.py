@@ -6,9 +6,9 @@ from typing import Final, cast
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CompiledStep, Elements, Instruction, NoProgramError, Opcode
 from .drains import as_dequeues
 from .model import ANY, Anomaly, Model, State, Step, unnamed
-from .programs import Do, Elements, Instruction, NoProgramError, Programmed
 from .step_kinds import kind
 from .values import canonical
 
@@ -49,16 +49,16 @@ def program(operation: Operation) -> Sequence[Instruction]:
     """What the operation does to the values, a list in the only cell."""
     if operation.f == "enqueue":
         step((), operation)  # which raises where nil is enqueued
-        return [Instruction(Do.APPEND, 0, Elements((operation.input,)))]
+        return [Instruction(Opcode.APPEND, 0, Elements((operation.input,)))]
     if operation.f == "peek":
         raise NoProgramError
     if operation.outcome != "ok":
-        return [Instruction(Do.DROP, 0)]
+        return [Instruction(Opcode.DROP, 0)]
     empty = operation.output is None
-    return [Instruction(Do.IS, 0, Elements(())) if empty else Instruction(Do.TAKE, 0, operation.output)]
+    return [Instruction(Opcode.IS, 0, Elements(())) if empty else Instruction(Opcode.TAKE, 0, operation.output)]
 
 
-PROGRAMMED: Final = Programmed(step, program, cells=lambda state: {0: Elements(state)})
+PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: Elements(state)})
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:

@@ -16,7 +16,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from . import stale_or_lost
 from .model import ANY, Access, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import functions, renamed, reworded
+from .operation_names import functions, map_operations, renamed
 from .values import canonical, same
 
 NAMES: Final = {"get": "read", "put": "write"}
@@ -57,9 +57,9 @@ def adapt(model: Model, history: History) -> Adapted:
     """`get` and `put` for `read` and `write`, `delete` for a write of the first value, `create` for a cas from it."""
     nothing = cast(Value, model.initial)
     if "create" in functions(history) & model.others:
-        history = reworded(history, lambda each: as_cas(each, nothing) if each.f == "create" else each)
+        history = map_operations(history, lambda each: as_cas(each, nothing) if each.f == "create" else each)
     if "delete" in functions(history):
-        history = reworded(
+        history = map_operations(
             history, lambda each: replace(each, f="write", input=nothing, output=None) if each.f == "delete" else each
         )
     return Adapted(model, renamed(history, NAMES))

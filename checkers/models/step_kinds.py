@@ -7,8 +7,8 @@ from collections.abc import Callable
 from types import FunctionType
 from typing import Final, TypeVar
 
+from .bytecode import CompiledStep
 from .model import Model
-from .programs import Programmed
 
 F = TypeVar("F")
 
@@ -27,5 +27,5 @@ def kind(name: str) -> Callable[[F], F]:
 
 def kind_of(model: Model) -> str:
     """The mark of the model's step; "" if it has none, or if the model is a register."""
-    step = model.step.original if isinstance(model.step, Programmed) else model.step
+    step = model.step.original if isinstance(model.step, CompiledStep) else model.step
     return _KINDS.get(step, "") if model.access is None and isinstance(step, FunctionType) else ""

@@ -8,7 +8,7 @@ from typing import cast
 from splitbrain.histories.operation import Operation, Value
 
 from .model import ANY, Model, State, Step
-from .values import show
+from .values import format_model_value
 
 
 def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
@@ -33,7 +33,9 @@ def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
         step=step,
         is_read=lambda operation: operation.f == "get",
         is_reset=lambda operation: operation.f in ("put", "delete"),
-        describe_state=lambda state: "nothing" if not state else show(cast("tuple[Value, ...]", state)[0]),
+        describe_state=lambda state: (
+            "nothing" if not state else format_model_value(cast("tuple[Value, ...]", state)[0])
+        ),
     )
 
 

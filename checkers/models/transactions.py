@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
 from .model import ANY, Model, State, Step, one_object
-from .programs import CANNOT, Do, Instruction, Programmed
 from .values import canonical
 
 
@@ -41,7 +41,7 @@ def transactions(initial: Value = "") -> Model:
         name="transactions",
         functions=frozenset({"multi_get", "multi_put", "swap"}),
         initial=(),
-        step=Programmed(step, program, cells=dict, rest=initial),
+        step=CompiledStep(step, program, cells=dict, rest=initial),
         is_read=lambda operation: operation.f == "multi_get",
         observes=observes,
         blind=blind,
@@ -61,15 +61,15 @@ def transactions(initial: Value = "") -> Model:
 def program(operation: Operation) -> Sequence[Instruction]:
     """What the operation does to the keys, a cell each."""
     if operation.f == "multi_put":
-        return [Instruction(Do.PUT, *pair) for pair in pairs(operation)]
+        return [Instruction(Opcode.PUT, *pair) for pair in pairs(operation)]
     named = keys(operation)
-    swapped = [Instruction(Do.SWAP, named[0], None, named[1])] if operation.f == "swap" else []
+    swapped = [Instruction(Opcode.SWAP, named[0], None, named[1])] if operation.f == "swap" else []
     if operation.outcome != "ok":
         return swapped
     found = operation.output
     if not isinstance(found, tuple) or len(found) != len(named):
         return CANNOT
-    return [*swapped, *(Instruction(Do.IS, *each) for each in zip(named, found, strict=True))]
+    return [*swapped, *(Instruction(Opcode.IS, *each) for each in zip(named, found, strict=True))]
 
 
 def blind(operation: Operation) -> Operation | None:

@@ -84,17 +84,17 @@ SIMPLE: Final = frozenset((int, str, type(None)))
 
 def on_key(key: object) -> str:
     """The end of a phrase that names a key, as in ` on key "x"`; "" where operations have no keys."""
-    return "" if key is None else f" on key {show(key)}"
+    return "" if key is None else f" on key {format_model_value(key)}"
 
 
-def show(value: object) -> str:
+def format_model_value(value: object) -> str:
     """A value as people read it: nil, true, 3, "x", (1, 2)."""
     if value is None:
         return "nil"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, tuple):
-        return "(" + ", ".join(map(show, value)) + ")"
+        return "(" + ", ".join(map(format_model_value, value)) + ")"
     if isinstance(value, str):
         return '"' + value.replace("\\", "\\\\").replace('"', '\\"') + '"'
     return repr(value)

@@ -13,9 +13,9 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from . import stale_or_lost
+from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import reworded
-from .programs import CANNOT, Do, Instruction, Programmed
+from .operation_names import map_operations
 from .values import same
 
 
@@ -28,7 +28,7 @@ def versioned(initial: Value = None) -> Model:
         name="versioned",
         functions=frozenset({"put", "get"}),
         initial=(initial, 0),
-        step=Programmed(step, program, cells=lambda state: dict(enumerate(state))),
+        step=CompiledStep(step, program, cells=lambda state: dict(enumerate(state))),
         summary="put [value, version] → whether the version matched; get → [value, version], initially [null, 0]",
         is_read=lambda operation: operation.f == "get" or (operation.outcome == "ok" and operation.output is False),
         is_reset=lambda operation: operation.f == "hold",
@@ -52,7 +52,7 @@ def adapt(model: Model, history: History) -> Adapted:
             return replace(each, input=None, output=(initial, 0) if nothing else each.output)
         return replace(each, output=each.error is None) if isinstance(each.output, tuple) else each
 
-    return Adapted(model, reworded(history, worded))
+    return Adapted(model, map_operations(history, worded))
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
@@ -77,14 +77,14 @@ def program(operation: Operation) -> Sequence[Instruction]:
             return ()
         if not isinstance(pair, tuple) or len(pair) != 2:
             return CANNOT
-        return [Instruction(Do.PUT if operation.f == "hold" else Do.IS, *each) for each in enumerate(pair)]
+        return [Instruction(Opcode.PUT if operation.f == "hold" else Opcode.IS, *each) for each in enumerate(pair)]
     value, version = arguments(operation)
     if found is False:
-        return [Instruction(Do.ISNT, 1, int(version))]
+        return [Instruction(Opcode.ISNT, 1, int(version))]
     if found is not None and found is not True:
         return CANNOT
-    there = Instruction(Do.IS if found else Do.WHERE, 1, int(version))
-    return [there, Instruction(Do.PUT, 0, value), Instruction(Do.PUT, 1, version + 1)]
+    there = Instruction(Opcode.IS if found else Opcode.WHERE, 1, int(version))
+    return [there, Instruction(Opcode.PUT, 0, value), Instruction(Opcode.PUT, 1, version + 1)]
 
 
 def blind(operation: Operation) -> Operation | None:

@@ -11,8 +11,8 @@ from splitbrain.errors import OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from .bytecode import CANNOT, CompiledStep, Instruction, Opcode
 from .model import Model, State, Step
-from .programs import CANNOT, Do, Instruction, Programmed
 from .values import same
 
 
@@ -22,7 +22,7 @@ def versioned_register() -> Model:
         name="versioned-register",
         functions=frozenset({"read", "write", "cas"}),
         initial=(0, None),
-        step=Programmed(step, program, cells=lambda state: dict(enumerate(state)), agrees=agrees),
+        step=CompiledStep(step, program, cells=lambda state: dict(enumerate(state)), agrees=agrees),
         summary="read → [version, value], initially [0, null]; write and cas → the new version",
         is_read=lambda operation: operation.f == "read" or operation.output is False,
         is_reset=lambda operation: operation.f != "read" and type(operation.output) is int,
@@ -53,19 +53,19 @@ def program(operation: Operation) -> Sequence[Instruction]:
         if not known:
             return ()
         version, value = found if isinstance(found, tuple) and len(found) == 2 else (None, found)
-        return [Instruction(Do.IS, 1, value), *([] if version is None else [Instruction(Do.IS, 0, version)])]
+        return [Instruction(Opcode.IS, 1, value), *([] if version is None else [Instruction(Opcode.IS, 0, version)])]
     expected = []
     new = operation.input
     if operation.f == "cas":
         step((0, None), operation)  # which raises where the input is no pair
         old, new = cast("tuple[Value, Value]", new)
         if known and found is False:
-            return [Instruction(Do.ISNT, 1, old)]
-        expected = [Instruction(Do.IS if known else Do.WHERE, 1, old)]
+            return [Instruction(Opcode.ISNT, 1, old)]
+        expected = [Instruction(Opcode.IS if known else Opcode.WHERE, 1, old)]
     if known and found is False:
         return CANNOT
-    changed = [Instruction(Do.ADD, 0, 1), Instruction(Do.PUT, 1, new)]
-    said = [Instruction(Do.IS, 0, found)] if known and found is not None and found is not True else []
+    changed = [Instruction(Opcode.ADD, 0, 1), Instruction(Opcode.PUT, 1, new)]
+    said = [Instruction(Opcode.IS, 0, found)] if known and found is not None and found is not True else []
     return [*expected, *changed, *said]
 
 

@@ -54,14 +54,14 @@ def search(
     linearizable, spent = None, None
     try:
         linearizable = walk.to_the_end()
-    except _BudgetSpentError as error:
+    except _BudgetLimitReachedError as error:
         spent = str(error)
     except StepTimeout:
         spent = "timeout"
     return SearchResult(linearizable, spent, walk.steps, walk.configurations, max(walk.deepest, len(walk.stack)))
 
 
-class _BudgetSpentError(Exception):
+class _BudgetLimitReachedError(Exception):
     pass
 
 
@@ -170,13 +170,13 @@ class _Walk:
     def _spend_step(self) -> None:
         deadline = self.budget.deadline
         if self.steps >= self.budget.steps:
-            raise _BudgetSpentError("steps")
+            raise _BudgetLimitReachedError("steps")
         if deadline is not None and self.budget.clock() >= deadline:
-            raise _BudgetSpentError("timeout")
+            raise _BudgetLimitReachedError("timeout")
 
     def _push(self, entry: int, position: int, successor: Any) -> None:
         if self.configurations >= self.budget.configurations:
-            raise _BudgetSpentError("configurations")
+            raise _BudgetLimitReachedError("configurations")
         self.configurations += 1
         self.stack.append((entry, self.state, self.returned, self.mask, self.used, self.choices))
         self.state, self.choices = successor, None

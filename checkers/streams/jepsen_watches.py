@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 from splitbrain.histories.operation import Operation, Value
 
 from ..findings import ValueAnomaly
-from ..models.values import show
+from ..models.values import format_model_value
 from ..signatures import Signature
 
 Log: TypeAlias = list[tuple[Value, Operation]]
@@ -78,25 +78,32 @@ def _against_writes(
         write, who = writes.get(value), client(watch)
         if write is None or watch.precedes(write):
             yield ValueAnomaly(
-                "invented change", f"{who} received {show(value)}, which no client had written", (watch,)
+                "invented change", f"{who} received {format_model_value(value)}, which no client had written", (watch,)
             )
             continue
         if value in seen:
-            yield ValueAnomaly("repeated or reordered change", f"{who} received {show(value)} twice", (write, watch))
+            yield ValueAnomaly(
+                "repeated or reordered change", f"{who} received {format_model_value(value)} twice", (write, watch)
+            )
         seen.add(value)
         while due < len(acknowledged) and (earlier := acknowledged[due]).precedes(write):
             due += 1
             if earlier.input not in ever:
-                sentence = f"{who} never received the write of {show(earlier.input)}"
+                sentence = f"{who} never received the write of {format_model_value(earlier.input)}"
                 yield ValueAnomaly("missed change", sentence, (earlier, watch))
             elif earlier.input not in seen:
-                sentence = f"{who} received {show(value)} before the older {show(earlier.input)}"
+                sentence = (
+                    f"{who} received {format_model_value(value)} before the older {format_model_value(earlier.input)}"
+                )
                 yield ValueAnomaly("repeated or reordered change", sentence, (earlier, write, watch))
 
 
 def _against_log(log: Log, longest: Log) -> Iterator[ValueAnomaly]:
     for (value, watch), (expected, other) in zip(log, longest, strict=False):
         if value != expected:
-            sentence = f"{client(watch)} received {show(value)} where {client(other)} received {show(expected)}"
+            sentence = (
+                f"{client(watch)} received {format_model_value(value)} where {client(other)} received "
+                f"{format_model_value(expected)}"
+            )
             yield ValueAnomaly("streams differ", sentence, (watch, other))
             return

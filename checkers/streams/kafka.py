@@ -18,7 +18,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.values import canonical, show
+from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
 from .logs import Entries, entries, offsets_given_twice, placed, polled
@@ -80,7 +80,10 @@ class _Kafka:
         unknown = "" if messages else "no poll returned a message, so the logs were not checked"
         if messages and doubtful:
             first = doubtful[0]
-            unknown = f"{rest}; one is {show(first.input)} in log {show(first.key)} (operation {first.index})"
+            unknown = (
+                f"{rest}; one is {format_model_value(first.input)} in log {format_model_value(first.key)} "
+                f"(operation {first.index})"
+            )
         return verdict(self.name, wrong, f"{fine}; {rest}" if unpolled else fine, unknown=unknown)
 
 
@@ -181,7 +184,7 @@ def _in_each_log(
     rule: Callable[[Sequence[Operation]], list[ValueAnomaly]], logs: dict[Value, list[Operation]]
 ) -> list[ValueAnomaly]:
     return [
-        ValueAnomaly(f"{each.anomaly} in log {show(log)}", each.value, each.operations)
+        ValueAnomaly(f"{each.anomaly} in log {format_model_value(log)}", each.value, each.operations)
         for log, operations in logs.items()
         for each in rule(operations)
     ]

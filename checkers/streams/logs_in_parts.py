@@ -17,7 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.values import show
+from ..models.values import format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
 from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled, unread
@@ -82,7 +82,9 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
 def _other_log(request: Value, answer: Value) -> str:
     asked = dict(_pairs(request))
     others = (key for key, _ in _pairs(answer) if key not in asked)
-    return next((f"the response names the log {show(key)}, which was not requested" for key in others), "")
+    return next(
+        (f"the response names the log {format_model_value(key)}, which was not requested" for key in others), ""
+    )
 
 
 def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:

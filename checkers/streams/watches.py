@@ -22,7 +22,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..anomaly_names import anomaly_name
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.values import show
+from ..models.values import format_model_value
 from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
 from ..verdict import Verdict
 from . import jepsen_watches
@@ -48,7 +48,7 @@ class Change(NamedTuple):
     value: Value
 
     def __str__(self) -> str:
-        happened = "deleted" if self.value is None else f"set to {show(self.value)}"
+        happened = "deleted" if self.value is None else f"set to {format_model_value(self.value)}"
         return f"{self.key} was {happened} at revision {self.revision}"
 
 

@@ -12,7 +12,7 @@ from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Deadline
-from ..models.echoes import invented
+from ..models.transaction_responses import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, keeps_time, level_named, weaker, without_time

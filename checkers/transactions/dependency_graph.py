@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 import networkx as nx
 
-from splitbrain.histories.argument_errors import as_history, mistaken
+from splitbrain.histories.argument_errors import argument_error, as_history
 from splitbrain.histories.history import History
 from splitbrain.histories.transactions.columns import LIST, OK, READ, Transactions
 from splitbrain.histories.transactions.open_reads import INITIAL
@@ -34,7 +34,7 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
     transactions.
     """
     if not isinstance(history, History):
-        raise mistaken("dependency_graph() takes a History", history, as_history(history))
+        raise argument_error("dependency_graph() takes a History", history, as_history(history))
     given = transactions_of(history)
     found, rows = dependencies(given), given.rows
     graph: nx.MultiDiGraph[int] = nx.MultiDiGraph()

@@ -14,7 +14,7 @@ from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened
 from .levels import weaker
-from .sentences import Explanation, why
+from .messages import Explanation, why
 from .steps import operations_at
 from .verdict import IsolationVerdict
 

@@ -15,14 +15,14 @@ from typing import Any, Final
 from msgspec import Struct
 
 from splitbrain.errors import OperationError
-from splitbrain.histories.formats.notations.forms import key_of
+from splitbrain.histories.formats.parsers.forms import key_of
 from splitbrain.histories.initial import of_keys
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, DELETE, EXISTS, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
-from splitbrain.histories.transactions.open_reads import INITIAL, Impossible, Numbered, OpenRead, recorded
+from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead, Impossible, Numbered, recorded
 from splitbrain.histories.transactions.predicates import Comparison, meets, parse
 
-from ..models.values import canonical, same, show
+from ..models.values import canonical, format_model_value, same
 from .limits import until_spent
 from .scans import Scans, Unmatched
 
@@ -68,7 +68,7 @@ class Expansion:
         self.unclear = {key for key, _ in self.repeated} | {key for key in keys if self._first(key) is not None}
         """The keys of which a read may not identify its writer."""
         self.again = {key for key, value in self.repeated if value is not None}
-        self.open: dict[tuple[Value, Hashable], OpenRead] = {}
+        self.open: dict[tuple[Value, Hashable], AmbiguousRead] = {}
         self.inserted = {key for own in plain for key in _written_blindly(own)}
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
@@ -87,7 +87,7 @@ class Expansion:
     def _existence(self, key: Value, where: Value, operation: int) -> list[Any]:
         """The read that says that a key had a row which met the predicate. None if the history lacks its origin."""
         if self.initial is None and key not in self.inserted:
-            why = f"operation {operation} found a row of key {show(key)}, which was never inserted"
+            why = f"operation {operation} found a row of key {format_model_value(key)}, which was never inserted"
             self.omitted = self.omitted or f"{why} (specify the initial rows with --initial)"
             return []
         if where is None:
@@ -95,7 +95,10 @@ class Expansion:
         predicate = parse(where) if isinstance(where, str) else None
         of_key = meets(predicate.of_key, key) if predicate else None
         if of_key is None:
-            self.omitted = self.omitted or f"the predicate {show(where)[:80]} of operation {operation} is not checked"
+            self.omitted = (
+                self.omitted
+                or f"the predicate {format_model_value(where)[:80]} of operation {operation} is not checked"
+            )
         return [("r", key, _NO_ROW if of_key is False else _Matched(predicate.of_value if predicate else ()))]
 
     def _first(self, key: Value) -> Value:
@@ -160,7 +163,11 @@ class Expansion:
                 steps[at] = f, key, self._chosen(t, key, found)  # under read committed, an update finds the latest row
                 continue
             value = fitting[0] if fitting else self._chosen(t, key, found)
-            steps[at] = f, key, replace(value, is_internal=True) if type(value) is OpenRead and (own or read) else value
+            steps[at] = (
+                f,
+                key,
+                replace(value, is_internal=True) if type(value) is AmbiguousRead and (own or read) else value,
+            )
         if self.lists and any(type(given[at][2]) in _VAGUE and given[at][1] in self.lists for at in doubtful):
             self.omitted = self.omitted or "predicates on lists are not checked"
             return [new for new, old in zip(steps, given, strict=True) if type(old[2]) not in _VAGUE]
@@ -185,7 +192,7 @@ class Expansion:
             return same(value, found)
         result = value is not None and meets(found.comparisons, value)
         if result is None:
-            self.omitted = self.omitted or f"a predicate is not checked on the value {show(value)[:80]}"
+            self.omitted = self.omitted or f"a predicate is not checked on the value {format_model_value(value)[:80]}"
         return result is not False if type(found) is _Matched else not result
 
     def _chosen(self, t: int, key: Value, found: Any) -> Any:
@@ -194,7 +201,7 @@ class Expansion:
         if read is None:
             last = {INITIAL: self._first(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
             writers = {writer: value for writer, value in last.items() if self._explains(value, found)}
-            read = OpenRead(None if type(found) in _VAGUE else found, writers, exists=type(found) is _Matched)
+            read = AmbiguousRead(None if type(found) in _VAGUE else found, writers, exists=type(found) is _Matched)
             self.open[key, canonical(found)] = read
         if len(read.writers) - (t in read.writers) > 1:
             return read
@@ -238,7 +245,8 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
             yield step
         elif f == DELETE and value not in (None, False, True):
             raise OperationError(
-                f"operation {row}: a delete has the result {show(value)[:80]}: use true, false or null, and record "
+                f"operation {row}: a delete has the result {format_model_value(value)[:80]}: use true, "
+                "false or null, and record "
                 "a value that it returned as a read before it",
                 row,
             )

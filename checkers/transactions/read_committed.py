@@ -19,8 +19,8 @@ from splitbrain.histories.transactions.columns import Transactions
 
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
-from ..models.echoes import invented
-from ..models.values import canonical, show
+from ..models.transaction_responses import invented
+from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from ..verdict import Validity, Verdict
 from .analysis import IsolationAnalysis
@@ -84,7 +84,7 @@ def last_reads(transactions: Iterable[Operation]) -> tuple[Finals, list[str]]:
     for operation in transactions:
         asked = [(key, server) for f, key, server in steps(operation.input) if f == "read" and server is not None]
         if operation.outcome != "ok":
-            unanswered |= {show(server) for _, server in asked}
+            unanswered |= {format_model_value(server) for _, server in asked}
             continue
         if asked:
             found = {canonical(key): value for f, key, value in steps(operation.output) if f == "read"}
@@ -113,7 +113,11 @@ def disagreements(finals: Finals) -> list[ValueAnomaly]:
     for (server, key), (operation, value) in finals.items():
         other, read, found = first.setdefault(canonical(key), (server, operation, value))
         if canonical(found) != canonical(value):
-            wrong.append(ValueAnomaly(f"{show(other)} and {show(server)} differ", key, (read, operation)))
+            wrong.append(
+                ValueAnomaly(
+                    f"{format_model_value(other)} and {format_model_value(server)} differ", key, (read, operation)
+                )
+            )
     return wrong
 
 

@@ -8,13 +8,13 @@ from typing import Any, Final
 from msgspec import Struct
 
 from splitbrain.errors import AnswerError, OperationError
-from splitbrain.histories.formats.notations.forms import key_of
+from splitbrain.histories.formats.parsers.forms import key_of
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import LEFT_OUT
 from splitbrain.histories.transactions.open_reads import Impossible
 from splitbrain.histories.transactions.predicates import Comparison, Predicate, meets, parse
 
-from ..models.values import show
+from ..models.values import format_model_value
 
 MOST: Final = 10_000_000
 """How many keys the scans of one history may cover together. Each takes about 200 bytes."""
@@ -85,7 +85,7 @@ class Scans:
     def _range(self, bounds: Value, operation: int) -> _Range:
         parts: Any = (None, None) if bounds is None else (None, None, bounds) if isinstance(bounds, str) else bounds
         if not isinstance(parts, tuple) or len(parts) not in (2, 3):
-            raise OperationError(f"operation {operation}: {_FORM}, not {show(bounds)[:80]}", operation)
+            raise OperationError(f"operation {operation}: {_FORM}, not {format_model_value(bounds)[:80]}", operation)
         low, high, text = (*parts, None)[:3]
         predicate = parse(text or "") if isinstance(text, str | None) else None
         keys: Sequence[Value] = ()
@@ -100,7 +100,10 @@ class Scans:
             keys = [key for key, result in zip(keys, results, strict=True) if result]
             predicate = None if None in results else predicate
         if predicate is None and self.phantoms:
-            why = f"the predicate {show(text)[:80]} of operation {operation} is not checked, only the rows it returned"
+            why = (
+                f"the predicate {format_model_value(text)[:80]} of operation {operation} is not checked, "
+                "only the rows it returned"
+            )
             self.omitted = self.omitted or why
         return _Range(low, high, predicate, dict.fromkeys(keys if predicate else ()))
 
@@ -119,7 +122,7 @@ class Scans:
         """The key of a row. An object of JSON has made a text of each number."""
         key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key_of(key)
         if not asked.has(key):
-            what = f"key {show(key)}, which is outside its range (the upper bound is exclusive)"
+            what = f"key {format_model_value(key)}, which is outside its range (the upper bound is exclusive)"
             raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
         return key
 
@@ -128,7 +131,8 @@ def _rows(rows: Any, operation: int) -> dict[Value, Value]:
     rows = () if rows is None else rows
     if type(rows) is not tuple or not ({*map(type, rows)} <= {tuple} and {*map(len, rows)} <= {2}):
         raise AnswerError(
-            f"operation {operation}: a scan must return [key, value] pairs, not {show(rows)[:80]}", operation
+            f"operation {operation}: a scan must return [key, value] pairs, not {format_model_value(rows)[:80]}",
+            operation,
         )
     return dict(rows)
 

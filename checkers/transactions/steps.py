@@ -25,10 +25,10 @@ from splitbrain.histories.transactions.columns import (
     Step,
     Transactions,
 )
-from splitbrain.histories.transactions.open_reads import OpenRead
+from splitbrain.histories.transactions.open_reads import AmbiguousRead
 from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps
 
-from ..models.values import canonical, show
+from ..models.values import canonical, format_model_value
 from ..signatures import Shape, Signature, Signatures
 from .limits import until_spent
 
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 NULL: Final = "<null>"
 """Stands for null where keys start with another value, because None always means the initial value."""
-_PLAIN: Final = frozenset((int, str, type(None), OpenRead))
+_PLAIN: Final = frozenset((int, str, type(None), AmbiguousRead))
 """The types of values that are their own canonical form."""
 
 
@@ -138,7 +138,7 @@ def orders_only(given: Transactions) -> Transactions:
 
     def cleaned(steps: Sequence[Sequence[Value]]) -> Iterator[Sequence[Value]]:
         for f, key, value, *rest in steps:
-            if isinstance(value, OpenRead):
+            if isinstance(value, AmbiguousRead):
                 continue
             if f not in READS or not isinstance(value, tuple) or canonical(key) not in lists:
                 yield f, key, value, *rest
@@ -237,13 +237,20 @@ class _Reader:
             for f, key, value, *_ in (step for step in steps if step[0] not in READS):
                 on = canonical(key)
                 if kinds.setdefault(on, f == APPEND) != (f == APPEND):
-                    self.opaque.setdefault(on, f"key {show(key)} is both a list and a register (operation {row})")
+                    self.opaque.setdefault(
+                        on, f"key {format_model_value(key)} is both a list and a register (operation {row})"
+                    )
                 if self.columns.outcome[row] == FAIL:
                     continue
                 if f != APPEND and value in (None, ()):
-                    self.repeated.setdefault((on, None), f"operation {row} resets key {show(key)} to its initial value")
+                    self.repeated.setdefault(
+                        (on, None), f"operation {row} resets key {format_model_value(key)} to its initial value"
+                    )
                 elif (on, canonical(value)) in written:
-                    why = f"operation {row} writes {show(value)} to key {show(key)} again, but values must be unique"
+                    why = (
+                        f"operation {row} writes {format_model_value(value)} to key {format_model_value(key)} "
+                        "again, but values must be unique"
+                    )
                     if f == APPEND:
                         self.opaque.setdefault(on, why)
                     self.repeated.setdefault((on, canonical(value)), why)
@@ -259,7 +266,7 @@ class _Reader:
         if not are_steps(steps):
             raise OperationError(
                 f'operation {row}: a transaction must be a list of steps like ["r", "x", null] and ["append", "x", 1], '
-                f"not {show(steps)[:80]}",
+                f"not {format_model_value(steps)[:80]}",
                 row,
             )
         found = self._normal(steps)
@@ -310,7 +317,7 @@ class _Reader:
             elif why := self.repeated.get((on, canonical(found))):
                 self.omitted = self.omitted or why
             else:
-                yield f, on, found if type(found) is OpenRead else canonical(found)
+                yield f, on, found if type(found) is AmbiguousRead else canonical(found)
 
     def versions(self, t: int) -> Iterator[tuple[Hashable, Hashable, Value]]:
         """Registers and their values, with the versions that the database gave them."""

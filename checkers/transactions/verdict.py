@@ -103,7 +103,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         """Each anomaly in sentences."""
         if not self.anomalies:
             return ()
-        from .sentences import Explanation
+        from .messages import Explanation
 
         lines: list[str] = []
         for anomaly in self.anomalies.values():
@@ -181,7 +181,7 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
 
 def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
     """The levels that hold for some choice of writers of the open reads, and those that all choices violate."""
-    from .cases import Cases
+    from .ambiguous_reads import Cases
 
     cases, decided = Cases(given), dict[str, LevelVerdict]()
     violations: dict[str, list[Anomaly | None]] = {level: [] for level in levels}

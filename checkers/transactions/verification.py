@@ -7,7 +7,7 @@ from itertools import chain, combinations, permutations
 
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
-from splitbrain.histories.transactions.open_reads import INITIAL, OpenRead
+from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
 from splitbrain.histories.transactions.problems import Problem
 
 from ..models.values import canonical, same
@@ -97,12 +97,12 @@ class _Steps:
         if self.given.outcome[t] != OK:
             return []
         reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
-        return [self.elements(key, each) for each in reads if not isinstance(each, OpenRead)]
+        return [self.elements(key, each) for each in reads if not isinstance(each, AmbiguousRead)]
 
-    def open(self, t: int, key: Value) -> list[OpenRead]:
+    def open(self, t: int, key: Value) -> list[AmbiguousRead]:
         """The reads of a key by a transaction that several writes would explain."""
         values: list[object] = [step[2] for step in self.on(t, key)] if self.given.open else []
-        return [each for each in values if isinstance(each, OpenRead)]
+        return [each for each in values if isinstance(each, AmbiguousRead)]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
         """Whether a transaction was ok, or else somebody read what it wrote."""
@@ -173,7 +173,7 @@ class _Steps:
                     return False
         return True
 
-    def _rules_out(self, reason: Reason, read: OpenRead) -> bool:
+    def _rules_out(self, reason: Reason, read: AmbiguousRead) -> bool:
         """Whether each write that would explain an open read is older than the missed one, or too late for the read."""
         older = {path[0].before for path in reason.rivals if self._lead(path, path[0].before, reason.after)}
         late = {path[-1].after for path in reason.rivals if self._lead(path, reason.before, path[-1].after)}
@@ -226,7 +226,7 @@ class _Steps:
                 own.append(canonical(value))
                 later[own[-1]] -= 1
                 known = known if f == "append" else []
-            if f not in READS or isinstance(value, OpenRead):
+            if f not in READS or isinstance(value, AmbiguousRead):
                 continue
             found = next(reads)
             if any(later[each] for each in found):
@@ -297,7 +297,7 @@ class _Tangle:
                 for writer in sorted({INITIAL, *writes} - {t, *read.writers}):
                     self._explain(t, read, writer)
 
-    def _explain(self, t: int, read: OpenRead, writer: int) -> None:
+    def _explain(self, t: int, read: AmbiguousRead, writer: int) -> None:
         """An open read comes before a write that does not explain it, or one that does lies between the two."""
         start, commit, precedes = self.start, self.commit, self.steps.given.precedes
         rivals = sorted(read.writers.keys() - {INITIAL, t})

@@ -7,7 +7,7 @@ from fractions import Fraction
 from splitbrain.errors import HistoryError
 from splitbrain.histories.operation import Value
 
-from ..models.values import show
+from ..models.values import format_model_value
 
 
 def rank(version: Value) -> tuple[int | Fraction, ...]:
@@ -23,5 +23,6 @@ def rank(version: Value) -> tuple[int | Fraction, ...]:
         time = datetime.fromisoformat(str(version))
         return (Fraction(time.replace(tzinfo=time.tzinfo or UTC).timestamp()),)
     raise HistoryError(
-        f"the version {show(version)} cannot be ordered: use a number, an ISO 8601 time, or a list of these"
+        f"the version {format_model_value(version)} cannot be ordered: use a number, an ISO 8601 time, "
+        "or a list of these"
     )

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "moments.hpp"
+#include "time_order.hpp"
 #include "processes.hpp"
 #include "rows.hpp"
 
@@ -18,7 +18,7 @@ public:
     Processes processes;
     std::vector<int64_t> others;
     int64_t connect_errors = 0;
-    // Whether nobody knows the order of some events: see moments.py.
+    // Whether nobody knows the order of some events: see time_order.py.
     bool coarse = false;
     // Where each text stands, up to the last one that has a Place.
     std::vector<uint8_t> places;

@@ -1,7 +1,7 @@
-// Pairs and orders scanned records, as formats/application/layout.py and formats/rows/numbering.py do.
+// Pairs and orders scanned records, as formats/mapping/layout.py and formats/rows/numbering.py do.
 #pragma once
 
-#include "moments.hpp"
+#include "time_order.hpp"
 #include "processes.hpp"
 
 namespace splitbrain {

@@ -1,4 +1,4 @@
-// The usual spellings of timestamps, converted exactly as formats/notations/times.py does. Others are not plain.
+// The usual spellings of timestamps, converted exactly as formats/parsers/times.py does. Others are not plain.
 #pragma once
 
 #include <cmath>

@@ -10,9 +10,9 @@ import msgspec
 from splitbrain.errors import HistoryError, UsageError
 
 from .. import archives
+from ..field_mapping import OWN_MODEL, Options
 from ..history import History
-from ..reading import OWN_MODEL, Options
-from .notations.lines import UNDECODABLE
+from .parsers.lines import UNDECODABLE
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -60,7 +60,7 @@ def records_in(
             return history.read(path, data, is_constant, for_own_model=for_own_model)
         return log.read(path, data, for_own_model=for_own_model)
     from . import etcd
-    from .notations.records import Records
+    from .parsers.records import Records
     from .rows.table import Table
 
     source = Records(path, data)
@@ -91,8 +91,8 @@ def detect(path: str, data: bytes) -> str:
             )
         return "jepsen"
     from .jepsen.log import LINE
-    from .notations.records import Records, beginning, fields_of
-    from .notations.yaml_lists import is_yaml, may_be_flow
+    from .parsers.records import Records, beginning, fields_of
+    from .parsers.yaml_lists import is_yaml, may_be_flow
 
     if is_yaml(text) or may_be_flow(text):
         return "records"
@@ -124,7 +124,7 @@ def has_operations(path: str, data: bytes) -> bool:
         return re.search(rb":(?:type|f|op|operation)[\s,]+[:\"]", data.lstrip()[:SIZE]) is not None
     if format != "records":
         return True
-    from .notations.records import are_operations, beginning
+    from .parsers.records import are_operations, beginning
 
     return are_operations(beginning(data))
 

@@ -22,8 +22,8 @@ from splitbrain.errors import HistoryError
 
 from ..history import History
 from .known_formats import history_of
-from .notations.lines import Record
-from .notations.records import Records
+from .parsers.lines import Record
+from .parsers.records import Records
 from .rows.table import Table
 
 Step: TypeAlias = list[Any]

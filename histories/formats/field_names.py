@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final
 
-from .vocabulary import normal, parts_of, words
+from .vocabulary import normalize_name, parts_of, words
 
 BY_PART: Final = 1000
 """The rank of a meaning that only a part of the name suggests."""
@@ -99,7 +99,7 @@ NUMBERED_SPACES: Final = words("db database run runid runno trial seed test test
 MACHINES: Final = words("hostname machine machineid pod podname container containerid vm clienthost clientnode")
 """Equal clients on two of these are two clients."""
 
-HARMLESS: Final = words(
+IGNORABLE_FIELDS: Final = words(
     "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
     "labels unnamed0 date leader isleader cached isretry requestid reqid opid latency duration elapsed took "
     "clockoffsets debug via generator context pure etag revision tries hops ttl logged"
@@ -157,7 +157,7 @@ _INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
 
 def stem(field: str) -> str:
     """The last part of the field's name, in normal form."""
-    return normal(field.rpartition(".")[2])[0]
+    return normalize_name(field.rpartition(".")[2])[0]
 
 
 def head(field: str) -> str:
@@ -173,18 +173,23 @@ def names_transaction(field: str) -> bool:
 
 def named(meaning: str, fields: Iterable[str]) -> list[str]:
     """The fields whose names suggest the meaning, the likeliest first."""
-    return sorted((each for each in fields if meaning in suggested(each)), key=lambda each: suggested(each)[meaning])
+    return sorted(
+        (each for each in fields if meaning in candidate_meanings(each)),
+        key=lambda each: candidate_meanings(each)[meaning],
+    )
 
 
 @lru_cache(4096)
-def suggested(field: str) -> Mapping[str, int]:
+def candidate_meanings(field: str) -> Mapping[str, int]:
     """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
-    *outer, name = (normal(part)[0] for part in field.split("."))
+    *outer, name = (normalize_name(part)[0] for part in field.split("."))
     name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
     found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
     first, *rest = parts_of(field.rpartition(".")[2]) or [""]
     if not found and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
-        return suggested(".".join((*outer, first, "_".join(rest))))  # a table has `request_key` for `request.key`
+        return candidate_meanings(
+            ".".join((*outer, first, "_".join(rest)))
+        )  # a table has `request_key` for `request.key`
     if not found and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         found = {"error": BY_PART}
     if not found and re.search("(?:status|outcome|code|sqlstate)$", name):

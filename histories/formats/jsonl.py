@@ -15,7 +15,7 @@ from ..history import History
 from ..operation import BY_KEY, Outcome, Value
 from ..value import ATOMS, to_value
 from .detect import first_line
-from .notations.lines import UNDECODABLE, RawValue, Source, describe
+from .parsers.lines import UNDECODABLE, RawValue, Source, describe
 from .rows.plain import read_ours
 
 VERSIONS: Final = (1, 2)

@@ -12,18 +12,18 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError
 from splitbrain.support.units import SECOND
 
-from ..column_functions import distinct, picked, rows_with
+from ..column_functions import distinct, rows_with, take_rows
 from ..columns import NO_TIME, Columns
+from ..field_mapping import OWN, FieldMapping
 from ..history import History
 from ..labels import Labels
 from ..operation import is_of_lock
-from ..reading import OWN, Reading
 from ..value import to_value
 from .error_texts import hints_at_missing, is_silent_on_key
-from .notations.lines import Record, connect_errors
+from .parsers.lines import Record, connect_errors
 from .rows import plain
 from .rows.numbering import recoded, split_warnings
-from .vocabulary import READING, UNITS, operation
+from .vocabulary import READ_OPS, UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -41,16 +41,16 @@ _NODE, _FIELD = 2, 8
 """Where a text stands in a file: see `Place` in foreign.hpp."""
 
 
-def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
+def constant(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:
     """The reading of a format that is known exactly."""
     fields = {meaning: (name,) for meaning, name in _FIELDS.get(format, _JEPSEN | {"time": "time"}).items()}
-    return Reading(format, {**fields, "none": tuple(unused)}, records=records)
+    return FieldMapping(format, {**fields, "none": tuple(unused)}, records=records)
 
 
 def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: bool = False) -> History:
     """The history in records of a known format. Raises `HistoryError`."""
-    from .application.layout import functions_of  # plain files need neither
-    from .application.operations import operations_of
+    from .mapping.layout import functions_of  # plain files need neither
+    from .mapping.operations import operations_of
 
     shown = constant(table.format, len(table.lines), unused)
     named = {**shown.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
@@ -63,7 +63,7 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
 
 def is_complete(history: History, data: bytes) -> bool:
     """Whether the constant reading, by which the history was made of these bytes, explains all of them."""
-    columns, reading = history.columns, history.reading or Reading()
+    columns, reading = history.columns, history.reading or FieldMapping()
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
         if not all(_are_parts(each, kind) for each in inputs):
             return False
@@ -75,10 +75,10 @@ def is_complete(history: History, data: bytes) -> bool:
     read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
         return True
-    from .inference.glance import Glance  # most files need none of the inference, which is slow to load
     from .inference.guesses import needs_inference
+    from .inference.preview import FilePreview  # most files need none of the inference, which is slow to load
 
-    return not needs_inference(Glance(data, reading.format, columns, unused, read_inputs), reading.records)
+    return not needs_inference(FilePreview(data, reading.format, columns, unused, read_inputs), reading.records)
 
 
 def _has_keys_in_maps(columns: Columns) -> bool:
@@ -91,8 +91,8 @@ def _may_have_answers_in_errors(columns: Columns) -> bool:
     """Mirrors `_errors_beside_final_types`: a read has an error that may say "not found"."""
     if columns.outcomes == {0}:
         return False
-    reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in READING}
-    errors = [*map(columns.values.__getitem__, distinct(picked(columns.error, rows_with(columns.f, reads))) - {0})]
+    reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in READ_OPS}
+    errors = [*map(columns.values.__getitem__, distinct(take_rows(columns.error, rows_with(columns.f, reads))) - {0})]
     if all(map(is_silent_on_key, errors)):
         return False
     ends = zip(columns.f, columns.outcome, columns.output, strict=True)
@@ -104,7 +104,7 @@ def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
     found: dict[str, list[Any]] = {}
     for f in distinct(columns.f):
         if (kind := operation(str(columns.values[f]))) in kinds:
-            numbers = distinct(picked(columns.input, rows_with(columns.f, {f})))
+            numbers = distinct(take_rows(columns.input, rows_with(columns.f, {f})))
             found.setdefault(kind, []).extend(map(columns.values.__getitem__, numbers))
     return found
 
@@ -145,12 +145,15 @@ def _begins_with_named_field(data: bytes) -> bool:
         }
     if not names:
         return False
-    from .field_names import HARMLESS, stem, suggested
+    from .field_names import IGNORABLE_FIELDS, candidate_meanings, stem
 
-    return any(stem(name) not in HARMLESS and suggested(name).keys() - {"id", "index", "remark"} for name in names)
+    return any(
+        stem(name) not in IGNORABLE_FIELDS and candidate_meanings(name).keys() - {"id", "index", "remark"}
+        for name in names
+    )
 
 
-def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
+def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     raw, places, after_unknown, while_open, unconnected, coarse, continued = found
     columns, others = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
     placed = [*compress(zip(places, columns.values, strict=False), places)]
@@ -188,7 +191,7 @@ def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
 
 def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
     """The columns with times in nanoseconds, and the unit that they had. The first time is the least."""
-    from .notations.times import unit_between
+    from .parsers.times import unit_between
 
     unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
     times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
@@ -213,9 +216,9 @@ class _NativeJepsen(NamedTuple):
     continued: bytes
 
 
-def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
+def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     from .jepsen import nemesis, value_conventions
-    from .notations import edn, forms
+    from .parsers import edn, forms
 
     read = _NativeJepsen(*found)
     values, places = [*(columns := plain.to_columns(read.columns)).values], array("q", read.untold)
@@ -245,7 +248,7 @@ def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
         raise HistoryError("the native reader does not support unnamed operations or lock holders")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
-    from .notations.forms import key_of, text_of
+    from .parsers.forms import key_of, text_of
 
     for name in ("node", "error"):
         columns = recoded(columns, name, lambda value: value if value is None else text_of(value))

@@ -60,14 +60,14 @@ OF_HASHES: Final = words("hget hset hsetnx hdel")
 """The commands of Redis whose object is a field of a key."""
 
 TAKING: Final = words("dequeue pop take drain")
-READING: Final = TAKING | words("read get peek list scan size contains range generate")
-ONLY_READING: Final = READING - TAKING - {"generate"}
-WRITING: Final = words("write put append add enqueue insert push exchange create put-if")
-COUNTING: Final = words("inc decr fetch-add")
+READ_OPS: Final = TAKING | words("read get peek list scan size contains range generate")
+ONLY_READING: Final = READ_OPS - TAKING - {"generate"}
+WRITE_OPS: Final = words("write put append add enqueue insert push exchange create put-if")
+COUNTER_OPS: Final = words("inc decr fetch-add")
 COMPARING: Final = words("cas compare-exchange")
 CONDITIONAL: Final = words("create put-if delete-if")
 REFUSABLE: Final = CONDITIONAL | words("cas acquire release transfer")
-CHANGING: Final = WRITING | COUNTING | COMPARING | REFUSABLE | {"delete"}
+MUTATING_OPS: Final = WRITE_OPS | COUNTER_OPS | COMPARING | REFUSABLE | {"delete"}
 """Groups of operations. Reading ones need an answer, writing ones an input; a correct system may refuse some."""
 
 UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
@@ -185,7 +185,7 @@ def parts_of(name: str) -> list[str]:
 
 
 @lru_cache(4096)
-def normal(name: str) -> tuple[str, str]:
+def normalize_name(name: str) -> tuple[str, str]:
     """The name in small letters, without punctuation and namespace, and the unit of time that ended it."""
     parts = parts_of(name.rpartition("/")[2])
     unit = _UNITS.get(parts[-1], "") if len(parts) > 1 else ""
@@ -197,7 +197,7 @@ def stems(text: str) -> tuple[str, str, str]:
     text = text[:LONGEST_WORD]
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
     text = constant[1] if constant else text.replace("/", "")
-    name = normal(text)[0]
+    name = normalize_name(text)[0]
     return name, re.sub(_AFFIX, "", name), "".join(each for each in parts_of(text) if each not in _GENERIC)
 
 
@@ -215,7 +215,7 @@ def set_operations(functions: Iterable[str]) -> dict[str, str]:
     if not has_changes or not kinds <= {"add", "remove", "contains", "read", "get"}:
         return {}
     # Key-value stores also have `insert`, `add` and `delete`.
-    said = {normal(f)[0] for f in names}
+    said = {normalize_name(f)[0] for f in names}
     removes_elements = bool(said & {"srem", "discard"}) or said >= {"add", "remove"}
     return names if "contains" in kinds or removes_elements else {}
 
@@ -273,7 +273,7 @@ def _listed_meaning(value: object) -> str | None:
 
 
 @lru_cache(4096)
-def reach_of(error: str) -> str | None:
+def rollback_scope(error: str) -> str | None:
     """What a database's error undoes; None if the message is not known.
 
     That is the `statement`, or the `transaction`. PostgreSQL also refuses all statements `until the end` of it.

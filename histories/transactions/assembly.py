@@ -20,7 +20,7 @@ from .columns import (
     Step,
     Transactions,
 )
-from .open_reads import OpenRead
+from .open_reads import AmbiguousRead
 from .problems import Problem
 
 
@@ -49,7 +49,7 @@ class Assembly:
         self.revisions: dict[tuple[int, int], Value] = {}
         self.written: list[tuple[int, int, Hashable]] = []
         """Transaction, step, element: appends."""
-        self.open: list[tuple[int, int, OpenRead]] = []
+        self.open: list[tuple[int, int, AmbiguousRead]] = []
 
     def begin(self, process: int, call: int) -> int:
         """The number of a transaction that is called then."""
@@ -88,7 +88,7 @@ class Assembly:
             elif ok:
                 k = keys[key] if key in keys else self._new_key(key)
                 place = 0
-                if type(value) is OpenRead:
+                if type(value) is AmbiguousRead:
                     place = self._open(t, value)
                 elif key in registers:
                     place = 0 if value is None else slots[k].get(value) or self._slot(k, value)
@@ -127,7 +127,7 @@ class Assembly:
             self.found[k].append(value)
         return slots[value]
 
-    def _open(self, t: int, read: OpenRead) -> int:
+    def _open(self, t: int, read: AmbiguousRead) -> int:
         self.open.append((t, len(self.kind), read))
         if read.is_internal:
             self.odd.extend((Problem.INTERNAL, t, len(self.kind)))

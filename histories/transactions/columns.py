@@ -15,7 +15,7 @@ from ..operation import Value
 
 if TYPE_CHECKING:
     from .envelopes import Envelopes
-    from .open_reads import OpenRead
+    from .open_reads import AmbiguousRead
 
 OK: Final = 0
 FAIL: Final = 1
@@ -94,7 +94,7 @@ class Transactions(Struct, frozen=True, dict=True):
     omitted: str = ""
     coarse: bool = False
     expanded: bool = False
-    open: "Sequence[tuple[int, int, OpenRead]]" = ()
+    open: "Sequence[tuple[int, int, AmbiguousRead]]" = ()
     items: "Callable[[], Transactions] | None" = None
     unsure: Sequence[int] = ()
 

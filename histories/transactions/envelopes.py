@@ -10,8 +10,8 @@ from splitbrain.errors import HistoryError
 
 from ..columns import Columns
 from ..event import NemesisEvent
-from ..formats.notations import edn
-from ..formats.notations.forms import text_of, value_of
+from ..formats.parsers import edn
+from ..formats.parsers.forms import text_of, value_of
 from ..general_reader import read
 from ..operation import Value
 from ..value import to_value

@@ -12,11 +12,11 @@ from splitbrain.errors import HistoryError
 from .. import general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
+from ..field_mapping import FieldMapping, Options
 from ..formats.detect import first_object, is_edn
 from ..history import History, InColumns
 from ..labels import Labels
 from ..operation import Operation, Outcome
-from ..reading import Options, Reading
 from ..source import Source
 from .columns import Transactions
 
@@ -139,13 +139,13 @@ class TransactionFile(InColumns):
     def source(self) -> Source[History]:
         return Source(self._reading())
 
-    def _reading(self) -> Reading | None:
+    def _reading(self) -> FieldMapping | None:
         """The constant reading of the file, if it is in a format of Jepsen."""
         in_edn = is_edn(self.data)
         if not in_edn and "process" not in first_object(self.data[:BEGINNING]):
             return None
         records = self.data.count(b":process " if in_edn else b'"process"')
-        return Reading("jepsen" if in_edn else "elle", records=records) if records else None
+        return FieldMapping("jepsen" if in_edn else "elle", records=records) if records else None
 
     @cached_property
     def whole(self) -> History:

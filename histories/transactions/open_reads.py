@@ -20,7 +20,7 @@ class Numbered(Struct, frozen=True):
 
 
 @dataclass(frozen=True, eq=False)
-class OpenRead:
+class AmbiguousRead:
     """The result of a read that several writes would explain, such as a key that is absent and was deleted twice."""
 
     value: Value
@@ -43,4 +43,4 @@ class Impossible(Struct, frozen=True):
 
 def recorded(value: object) -> Value:
     """The value as the history has it."""
-    return value.value if isinstance(value, Numbered | OpenRead) else value  # type: ignore[return-value]
+    return value.value if isinstance(value, Numbered | AmbiguousRead) else value  # type: ignore[return-value]

@@ -15,8 +15,8 @@ import msgspec
 from splitbrain.errors import HistoryError
 
 from .. import general_reader
-from ..formats.notations import edn
-from ..formats.notations.forms import value_of
+from ..formats.parsers import edn
+from ..formats.parsers.forms import value_of
 from ..history import History
 from ..labels import Labels
 from ..operation import Operation, Outcome

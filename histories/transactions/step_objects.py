@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ..formats.field_names import named, stem, suggested
+from ..formats.field_names import candidate_meanings, named, stem
 from .columns import APPEND, DELETE, READS, WRITES
 from .step_lists import QUERIES, STEPS
 
@@ -105,7 +105,7 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
         return _pairs(value) is not None
     if isinstance(value, dict) or _steps(value) is None:
         return False
-    is_found = "txn" in record.values() and not suggested(name).keys().isdisjoint(("value", "input", "output"))
+    is_found = "txn" in record.values() and not candidate_meanings(name).keys().isdisjoint(("value", "input", "output"))
     return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_found)
 
 

@@ -1,1 +1,1 @@
-"""The trace of a failed run: its recorded events, the key events among them, and their rows in every output."""
+"""Builds the trace of a run, and selects its key events."""

@@ -8,13 +8,13 @@ from msgspec.structs import replace
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
 
-from ..words import name
+from ..events.schema import ESSENTIAL, IMPORTANT, Field, KeyEventReason, Trace
+from ..formatting.text import format_key
+from ..terminal.event_table import milliseconds
 from .executed_twice import executed_twice
 from .fault_fields import faults_field
 from .index import Index
 from .key_events import with_keys, with_ranked_faults
-from .schema import ESSENTIAL, IMPORTANT, Field, Key, Trace
-from .table import milliseconds
 
 FEW_FAULTS: Final = 2
 """More required faults than these would leave no room for other rows if they were all essential."""
@@ -27,7 +27,7 @@ def with_field(trace: Trace, field: Field) -> Trace:
 def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
     units = [effect.unit for effect in effects]
     trace = with_ranked_faults(
-        trace, units, Key("required fault", ESSENTIAL if len(units) <= FEW_FAULTS else IMPORTANT)
+        trace, units, KeyEventReason("required fault", ESSENTIAL if len(units) <= FEW_FAULTS else IMPORTANT)
     )
     conclusions = replace(trace.conclusions, required_faults=(*trace.conclusions.required_faults, *units))
     return with_field(replace(trace, conclusions=conclusions), faults_field(effects, trace.origin, label))
@@ -45,7 +45,9 @@ def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int)
 
 def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operation]) -> Trace:
     """Names an operation that was executed twice: the write that the failing operation saw, else the latest."""
-    concerned = [each for each in operations if not trace.keys or each.key is None or name(each.key) in trace.keys]
+    concerned = [
+        each for each in operations if not trace.keys or each.key is None or format_key(each.key) in trace.keys
+    ]
     failure = index.by_id[trace.failure]
     outputs = [each.output for each in operations if each.index == failure.operation and each.output is not None]
     observed = {each.index for each in concerned if each.input in outputs}
@@ -58,5 +60,7 @@ def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operati
     trace = with_field(
         trace, Field("Took effect twice", f"{invocation.node} {invocation.text}, at {times} ms", second.id)
     )
-    trace = with_keys(trace, dict.fromkeys((first.id, second.id), Key("effect of the same operation", ESSENTIAL)))
+    trace = with_keys(
+        trace, dict.fromkeys((first.id, second.id), KeyEventReason("effect of the same operation", ESSENTIAL))
+    )
     return replace(trace, conclusions=replace(trace.conclusions, executed_twice=((operation, second.id),)))

@@ -11,13 +11,13 @@ from msgspec import UNSET
 
 from splitbrain.histories.operation import Operation, Value
 
-from ..implied_values import WRITERS
-from ..operation_values import QUERIES, occurrences, written
-from ..words import name
+from ..events.schema import Change, Event, Json
+from ..events.state import field_changes
+from ..events.values import encode, has_key, words_in
+from ..formatting.implied_values import WRITERS
+from ..formatting.operation_values import QUERIES, occurrences, written
+from ..formatting.text import format_key
 from .index import Index
-from .schema import Change, Event, Json
-from .state import field_changes
-from .values import encode, has_key, words_in
 
 MOST: Final = 200
 """The number of operations before the failure that are examined."""
@@ -112,7 +112,7 @@ def _is_effect(change: Change, operation: Operation) -> bool:
     """Whether the change is exactly what the operation does to one of its keys."""
     before, after = change.before, change.after
     for key, value in _writes(operation):
-        if after is UNSET or (key is not None and not has_key(change.path[-2:], [name(key)])):
+        if after is UNSET or (key is not None and not has_key(change.path[-2:], [format_key(key)])):
             continue
         if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
             is_effect = after == f"{before or ''}{value}"
@@ -132,7 +132,7 @@ def _is_effect(change: Change, operation: Operation) -> bool:
 
 
 def _is_at(change: Change, key: Value) -> bool:
-    return key is not None and has_key(change.path[-1], [name(key)])
+    return key is not None and has_key(change.path[-1], [format_key(key)])
 
 
 def _moves_value(change: Change, writes: Sequence[Operation]) -> bool:

@@ -5,9 +5,9 @@ from typing import Final
 
 from splitbrain.nemesis.fault import Effect
 
-from ..names import fault_name
-from .schema import Field
-from .table import milliseconds
+from ..events.schema import Field
+from ..formatting.labels import fault_name
+from ..terminal.event_table import milliseconds
 
 MOST_LISTED: Final = 4
 

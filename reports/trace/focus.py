@@ -7,15 +7,15 @@ from typing import Final
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.family import KILLS
 
-from ..failure import failure_of
-from ..implied_values import refused
-from ..judged_run import JudgedRun
-from ..operation_values import written
-from ..record import Crash, Finding
-from ..suspects import one_key_of
-from ..violation import HANDOUT
-from ..words import name, show
-from .values import encode, words_in
+from ..events.values import encode, words_in
+from ..formatting.implied_values import refused
+from ..formatting.operation_values import written
+from ..formatting.text import format_key, format_value
+from ..model.checked_run import CheckedRun
+from ..model.failure import failure_of
+from ..model.record import Crash, Finding
+from ..model.suspects import one_key_of
+from ..model.violation import HANDOUT
 
 MOST_OTHERS: Final = 6
 MOST_EXPECTED_WRITES: Final = 2
@@ -47,29 +47,34 @@ class Focus:
         return (*filter(None, [self.culprit]), *self.conflicting, *self.expected_writes, *self.others)
 
 
-def focus_of(run: JudgedRun) -> Focus:
+def focus_of(run: CheckedRun) -> Focus:
     """The focus of a failed run."""
     blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in _BLOCKING)
     return replace(_of_failure(run), blocking_faults=blocking)
 
 
-def expected_writes(run: JudgedRun) -> tuple[Operation, ...]:
+def expected_writes(run: CheckedRun) -> tuple[Operation, ...]:
     """Return the write behind the contradicted operation, and then the writes of the other allowed results."""
     culprit = run.culprit
     if culprit is None or run.violation is None:
         return ()
     contradicted = [each for each in run.history.operations if each.index == run.violation.contradicts]
     writes = [each for each in contradicted if written(each) is not None] or list(_writers(run, [*contradicted]))
-    missing = set(run.violation.allowed) - {show(written(each)) for each in writes}
+    missing = set(run.violation.allowed) - {format_value(written(each)) for each in writes}
     for other in reversed(run.history.operations):
         is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
-        if is_candidate and not refused(other) and written(other) is not None and show(written(other)) in missing:
-            missing.remove(show(written(other)))
+        if (
+            is_candidate
+            and not refused(other)
+            and written(other) is not None
+            and format_value(written(other)) in missing
+        ):
+            missing.remove(format_value(written(other)))
             writes.append(other)
     return tuple(each for each in writes if each is not culprit)[:MOST_EXPECTED_WRITES]
 
 
-def _of_failure(run: JudgedRun) -> Focus:
+def _of_failure(run: CheckedRun) -> Focus:
     failure, record, operations = failure_of(run), run.record, run.history.operations
     assert failure is not None
     source = failure.source if isinstance(failure.source, Crash | Finding) else None
@@ -105,11 +110,11 @@ def _of_failure(run: JudgedRun) -> Focus:
         conflicting=tuple(each for each in conflicting.values() if each is not culprit),
         expected_writes=expected_writes(run),
         others=tuple(others[-MOST_OTHERS:]),
-        keys=_keys(culprit) if key is None else (name(key),),
+        keys=_keys(culprit) if key is None else (format_key(key),),
     )
 
 
-def _writers(run: JudgedRun, reads: list[Operation | None]) -> Iterator[Operation]:
+def _writers(run: CheckedRun, reads: list[Operation | None]) -> Iterator[Operation]:
     """For each read, the last operation that wrote its result, or a part of it."""
     for read in (each for each in reads if each is not None and each.output is not None):
         if isinstance(read.output, tuple) and read.key is None:  # A set has the elements of many writes.
@@ -126,8 +131,8 @@ def _keys(operation: Operation | None) -> tuple[str, ...]:
     if operation is None:
         return ()
     if operation.key is not None:
-        return (name(operation.key),)
+        return (format_key(operation.key),)
     parts: tuple[Value, ...] = operation.input if isinstance(operation.input, tuple) else ()
     if operation.f == "txn":
-        return tuple(dict.fromkeys(name(step[1]) for step in parts if isinstance(step, tuple) and step[1:]))
-    return tuple(name(part) for part in parts if isinstance(part, str))
+        return tuple(dict.fromkeys(format_key(step[1]) for step in parts if isinstance(step, tuple) and step[1:]))
+    return tuple(format_key(part) for part in parts if isinstance(part, str))

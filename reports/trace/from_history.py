@@ -1,21 +1,21 @@
 """The trace of a run whose messages are unknown: its operations, faults, roles and log lines."""
 
-from ..judged_run import JudgedRun
-from ..story import Story
+from ..events.schema import Trace
+from ..model.checked_run import CheckedRun
+from ..model.trace_summary import TraceSummary
 from .external.builder import Highlights, TraceBuilder
 from .external.faults import injected_faults
 from .external.key_events import failure_events
-from .external.observed import Observed
-from .schema import Trace
-from .story import story_of
+from .external.observed import ExternalTimeline
+from .summarize import summarize_trace
 
 
-def trace_of_history(run: JudgedRun) -> Trace:
+def trace_of_history(run: CheckedRun) -> Trace:
     """A run that did not fail has no key events."""
-    observed = Observed(run, injected_faults(run.history, run.record.effects))
+    observed = ExternalTimeline(run, injected_faults(run.history, run.record.effects))
     return TraceBuilder(observed, Highlights(list(failure_events(observed)))).trace()
 
 
-def story_of_history(run: JudgedRun) -> Story | None:
+def story_of_history(run: CheckedRun) -> TraceSummary | None:
     """The key events of a failure, for a run that is shown without a stored trace."""
-    return story_of(trace_of_history(run), types={}) if run.violation else None
+    return summarize_trace(trace_of_history(run), types={}) if run.violation else None

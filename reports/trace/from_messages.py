@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from splitbrain.histories.operation import Value
 
-from ..judged_run import JudgedRun
-from ..words import name
+from ..events.schema import FORMAT, Event, Message, Node, Send, Trace, Window
+from ..events.values import encode
+from ..formatting.text import format_key
+from ..model.checked_run import CheckedRun
 from .history_events import completion_event, crash_event, invocation_event, nemesis_event
 from .index import with_handlers
-from .schema import FORMAT, Event, Message, Node, Send, Trace, Window
-from .values import encode
 
 MOST_MESSAGES: Final = 5_000
 """The number of messages up to the failure that the trace has."""
@@ -24,7 +24,7 @@ Order = tuple[int, int, int]
 """The time, the line of the nearest message, and the order among the events of that line."""
 
 
-def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: JudgedRun, keys: Mapping[str, Value]) -> Trace:
+def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, keys: Mapping[str, Value]) -> Trace:
     """The trace without key events. `keys` has the history's key for each number that stands for it in messages."""
     times = sorted(message["time"] for message in messages)
     last = bisect_right(times, run.violated_at or times[-1])
@@ -49,7 +49,7 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: JudgedRun, key
     )
 
 
-def _history_events(messages: Sequence[Mapping[str, Any]], run: JudgedRun) -> Iterator[tuple[Order, Event]]:
+def _history_events(messages: Sequence[Mapping[str, Any]], run: CheckedRun) -> Iterator[tuple[Order, Event]]:
     # In virtual time a client gets a response and sends its next request in the same nanosecond.
     requests = {(message["src"], message["sent"]): line for line, message in enumerate(messages)}
     responses = {(message["dst"], message["time"]): line for line, message in enumerate(messages)}
@@ -110,5 +110,9 @@ def _key_legend(fields: Mapping[str, Any], keys: Mapping[str, Value]) -> str:
     '(key 0 is x)'
     """
     numbers = dict.fromkeys(re.findall(r'"key": "?(\d+)', json.dumps(fields)))
-    names = [f"key {number} is {name(keys[number])}" for number in numbers if name(keys.get(number, number)) != number]
+    names = [
+        f"key {number} is {format_key(keys[number])}"
+        for number in numbers
+        if format_key(keys.get(number, number)) != number
+    ]
     return f"({', '.join(names)})" if names else ""

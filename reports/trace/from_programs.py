@@ -4,16 +4,16 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from ..record import Finding
-from ..server_record import Entry
-from ..story import Story, Trail
+from ..events.schema import Trace
+from ..model.record import Finding
+from ..model.server_record import Entry
+from ..model.trace_summary import TraceSummary, ValueFlow
 from .external.applications import check_highlights
 from .external.builder import Highlights, TraceBuilder
 from .external.key_events import failure_events
-from .external.observed import Observed
+from .external.observed import ExternalTimeline
 from .external.written_values import CutLinks, WrittenValues
-from .schema import Trace
-from .story import story_of
+from .summarize import summarize_trace
 
 EVENT_TYPES: Final = {
     **{kind: kind for kind in ("invoke", "complete", "role", "file", "log", "event")},
@@ -28,19 +28,21 @@ class Explained(NamedTuple):
     """A trace, and the summaries of it that `results.json` and `servers.json` contain."""
 
     trace: Trace
-    story: Story
+    story: TraceSummary
     excerpt: tuple[Entry, ...] = ()
 
 
-def trace_of_programs(observed: Observed, links: CutLinks, *, is_application: bool) -> Explained:
+def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_application: bool) -> Explained:
     highlights, trails = _highlights(observed, links, is_application)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
-    story = story_of(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
+    story = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
     return Explained(trace, replace(story, trails=trails), tuple(builder.excerpt()))
 
 
-def _highlights(observed: Observed, links: CutLinks, is_application: bool) -> tuple[Highlights, tuple[Trail, ...]]:
+def _highlights(
+    observed: ExternalTimeline, links: CutLinks, is_application: bool
+) -> tuple[Highlights, tuple[ValueFlow, ...]]:
     source = observed.failure and observed.failure.source
     if isinstance(source, Finding) and (source.is_check or is_application):
         return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()

@@ -15,16 +15,29 @@ from msgspec.structs import replace
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.services.segments import Datagram, Segment
 
-from ..judged_run import JudgedRun
+from ..events.schema import (
+    AFTER_SYNC,
+    COMPLETES,
+    FORMAT,
+    UNCAUGHT,
+    Change,
+    Event,
+    FileCall,
+    Message,
+    Node,
+    Send,
+    Trace,
+    Window,
+)
+from ..events.values import encode, payload_text, segment
+from ..formatting.text import duration, encodable, format_value
+from ..model.checked_run import CheckedRun
 from ..traffic.transfer import LATE
-from ..words import duration, encodable, show
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
 from .index import with_handlers
-from .schema import AFTER_SYNC, COMPLETES, FORMAT, UNCAUGHT, Change, Event, FileCall, Message, Node, Send, Trace, Window
 from .sources import Sources
-from .steps import ABSENT, HANDLED, FileWrite, Observed, Step
-from .values import encode, payload_text, segment
+from .steps import ABSENT, HANDLED, FileWrite, RecordedSteps, Step
 
 MOST_OPERATIONS: Final = 2_000
 """Of a longer history, the trace has only the operations within its windows."""
@@ -33,7 +46,7 @@ _FAULT_EFFECTS: Final = ("kill", "pause", "resume", "start", "clock")
 _time: Final = attrgetter("time")
 
 
-def trace_of_steps(observed: Observed, run: JudgedRun, groups: Mapping[str, str]) -> Trace:
+def trace_of_steps(observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> Trace:
     """The trace without key events and conclusions. `groups` has the group of each server."""
     return _Builder(observed, run, groups).trace()
 
@@ -41,7 +54,7 @@ def trace_of_steps(observed: Observed, run: JudgedRun, groups: Mapping[str, str]
 class _Builder:
     """Merges the steps with the events that only the history and the record have."""
 
-    def __init__(self, observed: Observed, run: JudgedRun, groups: Mapping[str, str]) -> None:
+    def __init__(self, observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> None:
         self._observed, self._steps, self._run, self._groups = observed, observed.steps, run, groups
         self._operations = {operation.index: operation for operation in run.history.operations}
         self._sources = Sources()
@@ -176,7 +189,7 @@ class _Builder:
             case "invoke" if operation:
                 return invocation_event(operation, step.node).text
             case "invoke":
-                return f"{subject.f} {show(subject.input)}"
+                return f"{subject.f} {format_value(subject.input)}"
             case "complete" if operation and operation.completed is not None:
                 return completion_event(self._run, operation, step.node).text
             case "complete":

@@ -4,13 +4,13 @@ from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.display import displayed
+from splitbrain.nemesis.display import format_fault_detail
 
-from ..judged_run import JudgedRun
-from ..names import fault_name
-from ..record import Crash, Finding
-from ..words import answer, clipped, encodable, error_of, is_timed_out, keyed_request
-from .schema import Event
+from ..events.schema import Event
+from ..formatting.labels import fault_name
+from ..formatting.text import encodable, error_of, format_response, is_timed_out, keyed_request, truncate_text
+from ..model.checked_run import CheckedRun
+from ..model.record import Crash, Finding
 
 _WHOLE: Final = 1 << 30
 """A limit that no value reaches. A row cuts a long value off, instead of stating its length."""
@@ -28,7 +28,7 @@ def invocation_event(operation: Operation, client: str, server: str = "") -> Eve
     )
 
 
-def completion_event(run: JudgedRun, operation: Operation, client: str, server: str = "") -> Event:
+def completion_event(run: CheckedRun, operation: Operation, client: str, server: str = "") -> Event:
     """The end of an operation that has a `completed` time."""
     assert operation.completed is not None
     return Event(
@@ -43,8 +43,8 @@ def completion_event(run: JudgedRun, operation: Operation, client: str, server: 
     )
 
 
-def response_text(run: JudgedRun, operation: Operation) -> str:
-    return clipped(answer(operation, _WHOLE, has_result=run.has_result(operation)), 200)
+def response_text(run: CheckedRun, operation: Operation) -> str:
+    return truncate_text(format_response(operation, _WHOLE, has_result=run.has_result(operation)), 200)
 
 
 def nemesis_event(event: NemesisEvent) -> Event:
@@ -66,7 +66,7 @@ def fault_text(family: str, detail: str) -> str:
     >>> fault_text("partition", "s1 | s2 vs (isolate)")
     'partition {s1} / {s2, vs}'
     """
-    return f"{fault_name(family)} {displayed(detail)}".strip()
+    return f"{fault_name(family)} {format_fault_detail(detail)}".strip()
 
 
 def finding_event(finding: Finding) -> Event:
@@ -85,4 +85,4 @@ def _has_response(operation: Operation) -> bool:
 
 
 def _request(operation: Operation) -> str:
-    return clipped(keyed_request(operation, _WHOLE), 80)
+    return truncate_text(keyed_request(operation, _WHOLE), 80)

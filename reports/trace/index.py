@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from .schema import Event, Trace
+from ..events.schema import Event, Trace
 from .steps import HANDLED
 
 _id: Final = attrgetter("id")

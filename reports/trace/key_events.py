@@ -7,15 +7,27 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
-from ..operation_values import written
-from ..record import Crash
+from ..events.schema import (
+    CONTEXT,
+    ESSENTIAL,
+    IMPORTANT,
+    RELEVANT,
+    UNCAUGHT,
+    Change,
+    Conclusions,
+    Event,
+    Json,
+    KeyEventReason,
+    Trace,
+)
+from ..events.values import encode, has_key, is_key, words_in
+from ..formatting.operation_values import written
+from ..model.record import Crash
 from .focus import Focus
 from .index import Index, has_content
 from .liveness_events import stall_events
-from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Json, Key, Trace
-from .values import encode, has_key, is_key, words_in
 
 LAST: Final = 3
 """How many of the latest events of one sort are selected, such as the writers of the key on one server."""
@@ -28,14 +40,14 @@ def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[st
     return _Selection(index, focus, shard_paths).trace()
 
 
-def with_ranked_faults(trace: Trace, units: Collection[int], key: Key) -> Trace:
+def with_ranked_faults(trace: Trace, units: Collection[int], key: KeyEventReason) -> Trace:
     """The trace in which the starts and ends of these faults, up to the failure, are key events of this kind."""
     last = max((event.id for event in trace.key_events), default=0)
     events = [event for event in trace.events if event.id <= last and (event.fault in units or event.kind == "heal")]
     return with_keys(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
 
 
-def with_keys(trace: Trace, keys: dict[int, Key]) -> Trace:
+def with_keys(trace: Trace, keys: dict[int, KeyEventReason]) -> Trace:
     events = (replace(event, key=keys[event.id]) if event.id in keys else event for event in trace.events)
     return replace(trace, events=tuple(events))
 
@@ -46,7 +58,7 @@ class _Selection:
     def __init__(self, index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]]) -> None:
         self._index, self._focus, self._shard_paths = index, focus, shard_paths
         self._groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
-        self._keys: dict[int, Key] = {}
+        self._keys: dict[int, KeyEventReason] = {}
         self._failure = self._failure_event()
         counterexample = filter(None, (focus.culprit, *focus.conflicting, *focus.others))
         ends = (index.completions.get(operation.index) for operation in counterexample)
@@ -106,7 +118,7 @@ class _Selection:
         rank = min(rank, CONTEXT)
         for event in events:
             if event and event.id <= self._last and (event.id not in self._keys or rank < self._keys[event.id].rank):
-                self._keys[event.id] = Key(reason, rank)
+                self._keys[event.id] = KeyEventReason(reason, rank)
 
     def _failure_event(self) -> Event:
         index, focus, source = self._index, self._focus, self._focus.source

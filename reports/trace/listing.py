@@ -8,17 +8,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ..story import TableRow
-from ..summary import Line
-from ..words import clipped, counted, printable
-from .effects import file_text, ordered_changes
+from ..events.effects import file_text, ordered_changes
+from ..events.row_context import RowContext
+from ..events.rows import LONGEST, cells_of, change_text, field_texts, message_text
+from ..events.schema import Call, Change, Event, FinalState, Json, Location, Trace
+from ..events.state import field_changes, state_after
+from ..events.values import has_key, path_text, text
+from ..formatting.text import pluralize, printable, truncate_text
+from ..model.trace_summary import TableRow
+from ..terminal.event_table import Columns, milliseconds
+from ..terminal.verbose import Line
 from .index import Index
-from .row_context import RowContext
-from .rows import LONGEST, cells_of, change_text, field_texts, message_text
-from .schema import Call, Change, Event, FinalState, Json, Location, Trace
-from .state import field_changes, state_after
-from .table import Columns, milliseconds
-from .values import has_key, path_text, text
 
 MOST_LINES: Final = 6
 """The number of an event's changes, file calls or messages that are shown in a long listing."""
@@ -61,7 +61,7 @@ def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
     matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
     events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
     more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
-    yield Line(f"Showing {len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
+    yield Line(f"Showing {len(events):,} of {pluralize(trace.total, 'event')}{more}:", "strong")
     if not matching and (wanted.since or wanted.until):
         yield Line("Times without a unit are seconds. For the times in the table, add ms, as in --since 120ms.", "dim")
     if wanted.all and len(trace.events) < trace.total:
@@ -110,13 +110,13 @@ class _Printer:
                 has_run = number in call.lines
                 if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):
                     shown = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
-                    yield Line(clipped(shown, self._width), "plain" if has_run else "dim")
+                    yield Line(truncate_text(shown, self._width), "plain" if has_run else "dim")
         if omitted:
             time = f"{milliseconds(event.time - self._trace.origin)}ms"
             yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
             yield from (Line(f"  {self._function(call)}", "dim") for call in omitted[:MOST_CALLEES])
             if more := len(omitted[MOST_CALLEES:]):
-                yield Line(f"  … {counted(more, 'more function')}", "dim")
+                yield Line(f"  … {pluralize(more, 'more function')}", "dim")
 
     def final_state(self, final: FinalState, memory: Json) -> Iterator[Line]:
         yield Line("")
@@ -124,7 +124,7 @@ class _Printer:
         if not final.is_up:
             return
         yield self._labelled("timers", ", ".join(final.timers) or "none")
-        yield self._labelled("inbound", counted(final.in_flight, "message"))
+        yield self._labelled("inbound", pluralize(final.in_flight, "message"))
         yield from self._wrapped(self._labelled("task", task) for task in final.tasks)
         fields = field_changes(Change(("memory",), "set", after=memory)) if memory else ()
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
@@ -162,7 +162,9 @@ class _Printer:
         yield from self._first(list(self._sends(event))) if event.kind != "send" else ()
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
-            yield from (Line(f"{_INDENT}{label}: {clipped(line, 400)}", "dim") for line in value.splitlines()[:20])
+            yield from (
+                Line(f"{_INDENT}{label}: {truncate_text(line, 400)}", "dim") for line in value.splitlines()[:20]
+            )
 
     def _sends(self, event: Event) -> Iterator[Line]:
         receivers: dict[tuple[str, Location | None], list[str]] = {}
@@ -175,7 +177,7 @@ class _Printer:
 
     def _labelled(self, label: str, value: str, at: Location | None = None) -> Line:
         where = "" if at is None else f"  {self._trace.functions[at.function].file.rpartition('/')[2]}:{at.line}"
-        return Line(clipped(f"{_INDENT}{label:7} {value}".rstrip(), LONGEST) + where, "dim")
+        return Line(truncate_text(f"{_INDENT}{label:7} {value}".rstrip(), LONGEST) + where, "dim")
 
     def _wrapped(self, lines: Iterable[Line]) -> Iterator[Line]:
         for line in lines:

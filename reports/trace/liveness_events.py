@@ -9,10 +9,10 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from ..events.row_context import RowContext
+from ..events.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event
+from ..events.state import field_changes
 from .index import Index, has_content
-from .row_context import RowContext
-from .schema import ESSENTIAL, IMPORTANT, RELEVANT, Event
-from .state import field_changes
 
 MOST_PER_RULE: Final = 4
 FEWEST_REPEATS: Final = 3

@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import UNSET
 
-from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
-from .schema import Ownership, Trace
-from .state import states, value_at
+from ..events.schema import Ownership, Trace
+from ..events.state import states, value_at
 
 
 def ownership(trace: Trace, key: str, shard_path: Sequence[str]) -> Iterator[Ownership]:

@@ -4,9 +4,9 @@ import linecache
 from collections.abc import Sequence
 from types import CodeType
 
-from ..words import encodable
+from ..events.schema import Call, Function, Location
+from ..formatting.text import encodable
 from . import steps
-from .schema import Call, Function, Location
 
 
 class Sources:

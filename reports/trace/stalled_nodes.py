@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 
-from ..story import StalledNode
-from .conditions import conditions_of
-from .row_context import RowContext
-from .schema import IMPORTANT, Event, Json, Node, Trace
-from .state import state_after
-from .values import compact, path_text, words_in
+from ..events.conditions import conditions_of
+from ..events.row_context import RowContext
+from ..events.schema import IMPORTANT, Event, Json, Node, Trace
+from ..events.state import state_after
+from ..events.values import compact, path_text, words_in
+from ..model.trace_summary import StalledNode
 
 MOST_NODES: Final = 6
 MOST_VARIABLES: Final = 8

@@ -6,7 +6,7 @@ from typing import Final, Literal
 
 from msgspec import UNSET, Struct
 
-from .schema import Kind
+from ..events.schema import Kind
 
 ABSENT: Final = UNSET
 """Stands for a value that did not exist before or after a change."""
@@ -110,7 +110,7 @@ class State(Struct, frozen=True):
     disk: Mapping[str, object]
 
 
-class Observed(Struct, frozen=True):
+class RecordedSteps(Struct, frozen=True):
     """An observed run."""
 
     steps: tuple[Step, ...]

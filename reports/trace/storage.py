@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from .schema import FORMAT, Trace
+from ..events.schema import FORMAT, Trace
 
 TRACE: Final = "trace.json.gz"
 

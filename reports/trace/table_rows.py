@@ -6,12 +6,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ..story import MOST_ROWS, TableRow
-from .effects import shows_disk
+from ..events.effects import shows_disk
+from ..events.row_context import RowContext
+from ..events.rows import Cells, cells_of
+from ..events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
+from ..model.trace_summary import MOST_ROWS, TableRow
 from .liveness_events import repetition_key
-from .row_context import RowContext
-from .rows import Cells, cells_of
-from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
 
 FEWEST_ROWS: Final = 8
 """A shorter table is filled up with less important events."""

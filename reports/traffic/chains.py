@@ -12,9 +12,9 @@ from typing import Final
 from splitbrain.histories.operation import Operation
 from splitbrain.support.units import MILLISECOND
 
-from ..named_values import atoms
+from ..formatting.named_values import atoms
 from .exchanges import Exchange
-from .wording import words_in
+from .formatting import words_in
 
 REACTION: Final = 3 * MILLISECOND
 """The longest time from a message to a request that it causes. A new connection takes a part of it."""

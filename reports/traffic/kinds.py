@@ -8,7 +8,7 @@ from collections import deque
 from textwrap import shorten
 from typing import Final
 
-from splitbrain.nemesis.request_kinds import Passing
+from splitbrain.nemesis.injection.request_kinds import InFlightMessage
 
 from .accesses import accesses_of
 from .protocols.conversation import Conversation
@@ -27,13 +27,13 @@ class KindReader:
 
     def __init__(self, port: int) -> None:
         self._conversation = Conversation()
-        self._opaque = Passing(f"data to port {port}", writes=True)
-        self._unanswered: deque[Passing | None] = deque()
+        self._opaque = InFlightMessage(f"data to port {port}", writes=True)
+        self._unanswered: deque[InFlightMessage | None] = deque()
         self._in_transaction = False
-        self._uncommitted: Passing | None = None
+        self._uncommitted: InFlightMessage | None = None
         """The last write of the open transaction. Its commit is named after it."""
 
-    def read(self, data: bytes, *, from_client: bool) -> list[Passing]:
+    def read(self, data: bytes, *, from_client: bool) -> list[InFlightMessage]:
         """The requests or answers that these bytes complete, except handshakes and the empty answers to polls."""
         messages = self._conversation.feed(data, from_client=from_client)
         if self._conversation.is_opaque:
@@ -41,7 +41,7 @@ class KindReader:
         found = (self._request(each) if isinstance(each, Request) else self._answer(each) for each in messages)
         return [each for each in found if each is not None]
 
-    def _request(self, request: Request) -> Passing | None:
+    def _request(self, request: Request) -> InFlightMessage | None:
         text, last = request.text.strip(), self._uncommitted
         if request.is_handshake or _FRAMES.match(text):
             passing = None
@@ -54,7 +54,7 @@ class KindReader:
         self._unanswered.append(passing)
         return passing
 
-    def _answer(self, reply: Reply) -> Passing | None:
+    def _answer(self, reply: Reply) -> InFlightMessage | None:
         if reply.is_pushed or not self._unanswered:
             return None
         asked = self._unanswered[0] if reply.is_partial else self._unanswered.popleft()
@@ -69,10 +69,12 @@ class KindReader:
         return asked._replace(in_transaction=reply.in_transaction)
 
 
-def _passing(request: Request) -> Passing:
+def _passing(request: Request) -> InFlightMessage:
     if request.language == "http":
         kind = _WORD_WITH_DIGIT.sub("#", request.text.partition("?")[0])[:LONGEST]
-        return Passing(kind, not kind.startswith(("GET", "HEAD")), request.text if kind.startswith("PUT") else "")
+        return InFlightMessage(
+            kind, not kind.startswith(("GET", "HEAD")), request.text if kind.startswith("PUT") else ""
+        )
     if request.language == "redis":
         accesses = accesses_of(request)
         kind = " ".join((request.text, *(_WORD_WITH_DIGIT.sub("#", each.item) for each in accesses[:1])))
@@ -81,7 +83,7 @@ def _passing(request: Request) -> Passing:
         kind, writes = _statement_kind(request.text), bool(_CHANGES.search(request.text))
         accesses = accesses_of(request) if kind.upper().startswith("UPDATE") else ()  # Parsing is slow.
     overwritten = (f"{each.item} {each.row}" for each in accesses if each.overwrites)
-    return Passing(shorten(kind, LONGEST, placeholder=""), writes, next(overwritten, ""))
+    return InFlightMessage(shorten(kind, LONGEST, placeholder=""), writes, next(overwritten, ""))
 
 
 def _statement_kind(sql: str) -> str:

@@ -11,7 +11,7 @@ from .transfer import Transfer
 class FileCall(Struct, frozen=True, gc=False):
     """A call that changes or syncs a file, at the time when it begins (nanoseconds).
 
-    `call` and the paths are those of a `Step` (file_sites.py). A write puts `size` bytes at `start`, and `data` has
+    `call` and the paths are those of a `Step` (file_points.py). A write puts `size` bytes at `start`, and `data` has
     the first of them. Of a truncation, `start` is the new size. It is -1 where it is not known. `is_stopped` says that
     a fault began just before the call, so that the call may never have been made.
 

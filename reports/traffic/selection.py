@@ -9,12 +9,12 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 
-from ..named_values import atoms
+from ..formatting.named_values import atoms
 from .accesses import accesses_of
 from .chains import SHORTEST_ID, Chains, answered_words, asked_words
 from .conflicts import Race, conflict, has_changed, lifetime, races, read_before, writes
 from .exchanges import Exchange
-from .wording import pattern_of, words_in
+from .formatting import pattern_of, words_in
 
 MOST: Final = 18
 """The number of exchanges in a story, apart from the ends of their transactions."""

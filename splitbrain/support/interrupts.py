@@ -51,7 +51,7 @@ def _defines_class(frame: FrameType | None) -> bool:
     return frame is not None
 
 
-class Presses:
+class InterruptHandler:
     """Tells one press of Ctrl-C from the next, whoever handles them."""
 
     def __init__(self) -> None:
@@ -102,5 +102,5 @@ class Presses:
         return waited
 
 
-PRESSES: Final = Presses()
+INTERRUPTS: Final = InterruptHandler()
 """The presses that this process has seen."""

@@ -10,7 +10,12 @@ from types import ModuleType
 def keep_old_paths(package: str, moved: Mapping[str, str]) -> None:
     """Let `package.NAME` import `package.FOLDER.NAME`. `moved` has, for each folder, its names with spaces between."""
     homes = {f"{package}.{name}": f"{package}.{folder}.{name}" for folder in moved for name in moved[folder].split()}
-    sys.meta_path.append(_OldPaths(homes))
+    alias_modules(homes)
+
+
+def alias_modules(aliases: Mapping[str, str]) -> None:
+    """Make each old module name import the new module. The parent package of an old name must exist or be listed."""
+    sys.meta_path.append(_OldPaths(aliases))
 
 
 class _OldPaths:
@@ -20,7 +25,9 @@ class _OldPaths:
         self._homes = homes
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return ModuleSpec(name, self) if name in self._homes else None  # type: ignore[arg-type]
+        if name not in self._homes:
+            return None
+        return ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         """None asks for an ordinary module."""
@@ -28,5 +35,7 @@ class _OldPaths:
     def exec_module(self, module: ModuleType) -> None:
         moved = import_module(self._homes[module.__name__])
         for name in dir(moved):
+            if f"{module.__name__}.{name}" in self._homes:
+                continue
             if name == "__all__" or not name.startswith("__"):
                 setattr(module, name, getattr(moved, name))

@@ -1,1 +1,1 @@
-"""The messages of asyncio services. Their kernel is in bench/worlds/services/; seeds depend on this module's name."""
+"""The messages of asyncio services. Their kernel is in bench/runtimes/services/; seeds depend on this module's name."""

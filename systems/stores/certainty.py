@@ -6,7 +6,7 @@
     (none)                 200 leadership lost       ok         guess
     missing="not found"    503 leader not found      missing    guess
 
-The client acts on a guess, but bench/judging/responses/ never lets a violation rest on an unconfirmed one.
+The client acts on a guess, but bench/checking/responses/ never lets a violation rest on an unconfirmed one.
 """
 
 import re

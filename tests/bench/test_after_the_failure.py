@@ -14,20 +14,20 @@ from made_up_runs import RUN, SITES, STORE, MadeUpRuns
 from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, run
-from splitbrain.bench import allowance
-from splitbrain.bench.aiming import search_run
-from splitbrain.bench.allowance import Allowance, OutOfTime, living_time
+from splitbrain.bench import time_budget
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.investigation import Investigation, NotSaved
-from splitbrain.bench.second_failures import CUT, kept_second_failures
-from splitbrain.bench.shrinking.clues import clues_of
-from splitbrain.bench.shrinking.excerpts import late_excerpt
-from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.bench.shrinking.steps import fewer_by_chance
-from splitbrain.bench.shrinking.stretches import scenes_of, without
+from splitbrain.bench.search import search_run
+from splitbrain.bench.secondary_failures import CUT, kept_second_failures
+from splitbrain.bench.shrinking.drop_interval import scenes_of, without
+from splitbrain.bench.shrinking.failure_hints import clues_of
+from splitbrain.bench.shrinking.keep_interval import late_excerpt
+from splitbrain.bench.shrinking.passes import fewer_by_chance
+from splitbrain.bench.shrinking.stored_run import shrink_and_save
+from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.bench.time_budget import OutOfTime, TimeBudget, living_time
 from splitbrain.checkers.models.model import UNNAMED
-from splitbrain.reports.record import Liveness
+from splitbrain.reports.model.record import Liveness
 from splitbrain.support.units import SECOND
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
@@ -40,7 +40,7 @@ def elsewhere(tmp_path, monkeypatch, brief):
 
 def made_up(monkeypatch, needs=("kill",), step=lambda phase: None):
     made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had >= {*needs} else "valid", step)
-    for module in (allowance, RUN):
+    for module in (time_budget, RUN):
         monkeypatch.setattr(module, "living_time", lambda: float(len(made.runs)))
     return made.runs
 
@@ -96,14 +96,14 @@ def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, cap
     class Interrupted(Investigation):
         def attempt(self, *arguments):
             if smaller:
-                monkeypatch.setattr(RUN, "play", None)
+                monkeypatch.setattr(RUN, "execute_test", None)
                 raise KeyboardInterrupt
             trial = super().attempt(*arguments)
             if self.is_reproduction(trial) and len(trial.history) < len(recorded.history) / 2:
                 smaller.append(trial)
             return trial
 
-    small, finished = keep_smallest(recorded, Path("run"), Interrupted(Allowance(1000), said.append))
+    small, finished = shrink_and_save(recorded, Path("run"), Interrupted(TimeBudget(1000), said.append))
     assert (small.test, finished) == (smaller[0].test, False)
     assert read_record(Path("run/smallest")).command == "splitbrain replay run/smallest"
     assert said[0].phase.endswith("of at most 1000 s of CPU time; attempt 1")
@@ -130,7 +130,7 @@ def test_the_blame_ends_at_its_limit_and_keeps_the_failure(monkeypatch):
         return len(runs), " ".join(read_record(Path(folder, "latest")).warnings)
 
     whole, no_warning = search("whole")
-    monkeypatch.setattr(search_run, "BLAME_SECONDS", 2)
+    monkeypatch.setattr(search_run, "LOCALIZATION_SECONDS", 2)
     limited, warning = search("limited")
     assert limited < whole
     assert "2 CPU seconds" in warning
@@ -139,9 +139,9 @@ def test_the_blame_ends_at_its_limit_and_keeps_the_failure(monkeypatch):
 
 def test_the_limit_ends_a_run_in_its_middle(monkeypatch):
     seen = []
-    monkeypatch.setattr(allowance, "LOOK_EVERY", 0)
-    monkeypatch.setattr(allowance, "living_time", lambda: len(seen))
-    limit = Allowance(20)
+    monkeypatch.setattr(time_budget, "LOOK_EVERY", 0)
+    monkeypatch.setattr(time_budget, "living_time", lambda: len(seen))
+    limit = TimeBudget(20)
     with pytest.raises(OutOfTime):
         run("raft", progress=lambda now: seen.append(now) or limit.watch(now), seed=1)
     assert (len(seen), seen[-1].phase) == (21, "faults")

@@ -4,7 +4,7 @@ import pytest
 from samples.handmade import MS
 from samples.made_runs import MadeRun
 
-from splitbrain.reports.record import Finding
+from splitbrain.reports.model.record import Finding
 from splitbrain.reports.traffic.accesses import accesses_of
 from splitbrain.reports.traffic.observations import FileCall
 from splitbrain.reports.traffic.protocols.messages import Request

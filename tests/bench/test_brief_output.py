@@ -12,14 +12,14 @@ from msgspec.structs import replace
 from seed_search import passing
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.series import Series
-from splitbrain.bench.directories.directory import find_run, read_results
-from splitbrain.bench.serving.index import RunIndex
-from splitbrain.reports.legacy import title
-from splitbrain.reports.violation import Violation
+from splitbrain.bench.storage.run_directory import find_run, read_results
+from splitbrain.bench.web.index import RunIndex
+from splitbrain.reports.model.legacy import title
+from splitbrain.reports.model.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
 STALE = ("raft", "--bug", "reads-locally", "--faults", "cut.json", "--servers", 3, "--keys", 1)

@@ -12,12 +12,12 @@ from kv_project import build, create, needs_compiler, splitbrain
 from traced import needs_tracer
 
 from splitbrain import RunDirectoryError, Test, UsageError
-from splitbrain.bench.campaign.running.batches import BatchQueue
-from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.execution.batches import BatchQueue
+from splitbrain.bench.campaign.execution.job import Job, without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.paths import shown_path, staged_path
-from splitbrain.bench.directories.stored_bundles import store_bundle, unpack_bundle
-from splitbrain.bench.worlds.bundle import bundle_of
+from splitbrain.bench.runtimes.bundle import bundle_of
+from splitbrain.bench.storage.stored_bundles import store_bundle, unpack_bundle
 from splitbrain.support.installation import install_command
 
 
@@ -106,7 +106,7 @@ def test_the_install_hint_reaches_a_uv_tool(tmp_path, monkeypatch):
 
 @needs_tracer
 def test_a_campaign_that_cannot_simulate_runs_nothing(project, monkeypatch):
-    monkeypatch.setattr("splitbrain.bench.worlds.tracer.simulation.obstacle", lambda: "it forbids namespaces")
+    monkeypatch.setattr("splitbrain.bench.runtimes.tracer.simulation.obstacle", lambda: "it forbids namespaces")
     assert main.run(["campaign", "compacting_store:system", "--world", "simulated"]) == 254
     assert not Path("runs").exists()
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.campaign.counting.caveats import CaveatCounts
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.grouping.caveats import CaveatCounts
 from splitbrain.bench.cli.main import run as command
-from splitbrain.reports.caveat import Caveat
+from splitbrain.reports.model.caveat import Caveat
 
 TEST = ["exactly_once", "--faults", "faults.json", "--operations", "40"]
 TEXT = "fault 1 (kill) never fired"
@@ -55,5 +55,7 @@ def test_pytest_shows_it_once_per_test():
 def test_only_passed_runs_are_counted():
     counts, caveats = CaveatCounts(), (Caveat("fault-never-fired", TEXT),)
     for seed, grade in enumerate(("unknown", "valid")):
-        counts.add(Row(number=seed, seed=seed, grade=grade, system="s", workload="kv", faults="kill", caveats=caveats))
+        counts.add(
+            ResultRow(number=seed, seed=seed, grade=grade, system="s", workload="kv", faults="kill", caveats=caveats)
+        )
     assert [(each.count, each.passed, each.seed) for each in counts.listed()] == [(1, 1, 1)]

@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.bench.cli import main, terminal
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.reports.summary import STYLES, Line
+from splitbrain.reports.terminal.verbose import STYLES, Line
 
 NATIVE = "native" if kernel.NATIVE else "not native"
 OURS = """{"format":"splitbrain","version":1}
@@ -248,13 +248,13 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
     others = (
         "checkers.porcupine",
         "checkers.consistency.grading",
-        "reports.explain",
-        "bench.directories.directory",
+        "reports.counterexample.explain",
+        "bench.storage.run_directory",
         "histories.formats.jepsen.history",
         "histories.formats.vocabulary",
         "checkers.models.queues",
         "checkers.linearizability.streaming",
-        "checkers.linearizability.evidence.confirm",
+        "checkers.linearizability.counterexample.confirm",
     )
     heavy = ("rich", "jinja2", "importlib.metadata", "networkx", "pandas", "shutil", "pathlib", "json")
     heavy += ("psycopg", "redis", "nats", "pymysql", "kazoo", "pika")
@@ -267,7 +267,7 @@ def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
     command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
     loaded = subprocess.run(command, capture_output=True, text=True, check=True).stderr
     assert "formats.excerpts" not in loaded
-    assert not kernel.NATIVE or "notations.edn" not in loaded
+    assert not kernel.NATIVE or "parsers.edn" not in loaded
 
 
 def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:

@@ -7,7 +7,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.check import check_paths
-from splitbrain.reports.stuck_point import elided
+from splitbrain.reports.counterexample.stuck_point import elided
 
 
 def in_sequence(*operations: dict) -> list[dict]:

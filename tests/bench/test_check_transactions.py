@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain import check
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.exits import BAD_INPUT
+from splitbrain.bench.exit_codes import BAD_INPUT
 from splitbrain.checkers.verdict import Validity
 
 SKEW = """

@@ -8,7 +8,7 @@ import pytest
 from splitbrain import Fault, Request, Test, UsageError, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import run_id
-from splitbrain.bench.directories.directory import read_recorded
+from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.support.units import MILLISECOND, SECOND
 
 CUT = Fault(unit=0, family="partition", shape="isolate", on="s1", at=100 * MILLISECOND, lasts=400 * MILLISECOND)

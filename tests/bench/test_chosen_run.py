@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
-from splitbrain.bench.directories.directory import find_run, link_latest
+from splitbrain.bench.storage.run_directory import find_run, link_latest
 from splitbrain.errors import RunDirectoryError
 
 RUNS = Path("runs")

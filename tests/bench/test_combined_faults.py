@@ -6,9 +6,9 @@ from itertools import takewhile
 import pytest
 
 from splitbrain import Fault, Test, Trigger, UsageError, run
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.nemesis.handwritten import require_sense
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.nemesis.schedule_file import require_sense
 from splitbrain.support.units import MILLISECOND, SECOND
 
 SLOW = "slow_raft:system"

@@ -15,13 +15,13 @@ import msgspec
 import pytest
 from little_room import little_room
 
-from splitbrain.bench.campaign.running.job import Job, carry_out
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import system
-from splitbrain.bench.directories.directory import read_recorded, read_results
+from splitbrain.bench.storage.run_directory import read_recorded, read_results
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.reports.record import RunRecord
+from splitbrain.reports.model.record import RunRecord
 
 HERE = Path(__file__).parent
 STALE_READ = """{"format":"splitbrain","version":1}
@@ -298,12 +298,12 @@ def test_a_report_that_finds_no_room_costs_no_verdict(text: str, code: int) -> N
 def test_an_error_of_our_own_costs_its_seed_only(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def wrong(job: Job, *more: Any) -> Row:
+    def wrong(job: Job, *more: Any) -> ResultRow:
         if job.test.seed == 2:
             raise KeyError("never")
         return carry_out(job, *more)
 
-    monkeypatch.setattr("splitbrain.bench.campaign.running.in_process.carry_out", wrong)
+    monkeypatch.setattr("splitbrain.bench.campaign.execution.in_process.carry_out", wrong)
     assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == 255
     out = capsys.readouterr().out
     assert "KeyError: 'never' (test_command_line.py:" in out
@@ -724,7 +724,7 @@ def test_the_demo_fails_loudly_if_the_bug_is_not_found(
 @pytest.mark.slow
 def test_the_process_of_a_server_loads_only_what_servers_need() -> None:
     """Every kill starts one anew."""
-    code = "import sys, splitbrain.bench.worlds.local.server; print({'jinja2', 'click'} & set(sys.modules))"
+    code = "import sys, splitbrain.bench.runtimes.local.server; print({'jinja2', 'click'} & set(sys.modules))"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout == "set()\n"
 
 

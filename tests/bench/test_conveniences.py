@@ -15,8 +15,8 @@ from click.shell_completion import ShellComplete
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.directories.directory import find_run, read_recorded
-from splitbrain.bench.worlds.processes.launch import search_path
+from splitbrain.bench.runtimes.processes.launch import search_path
+from splitbrain.bench.storage.run_directory import find_run, read_recorded
 
 PING = "from splitbrain.systems.ping_pong import system as {}\n"
 
@@ -143,7 +143,7 @@ def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch)
     Path("below").mkdir()
     monkeypatch.chdir("below")
     assert "--faults ../plan.json" in printed(0, "run exactly_once --seed 1")
-    monkeypatch.setattr("splitbrain.bench.serving.server.RunServer.serve_forever", lambda self: None)
+    monkeypatch.setattr("splitbrain.bench.web.server.RunServer.serve_forever", lambda self: None)
     assert "Serving ../build/runs at" in printed(0, "serve --port 0")
 
 

@@ -10,28 +10,28 @@ import pytest
 from stored_plans import stored
 
 from splitbrain import Fault, History, RunResult, Test, check, run
-from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.shrinking import cuts, schedule, search, trials, workers
-from splitbrain.bench.shrinking.clues import clues_of, is_named_at_once
-from splitbrain.bench.shrinking.cuts import (
+from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.registry import runtime_kind_for
+from splitbrain.bench.shrinking import attempts, guided_passes, pass_order, shrinker, workers
+from splitbrain.bench.shrinking.failure_hints import clues_of, is_named_at_once
+from splitbrain.bench.shrinking.guided_passes import (
     clients_of_same_servers,
     faults_near_failure,
     fewer_requests,
     requests_near_evidence,
 )
-from splitbrain.bench.shrinking.excerpts import early_excerpt, late_excerpt
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.bench.shrinking.search import renumbered, shrink
-from splitbrain.bench.worlds.choice import kind_of_test
-from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.reports.failure import cause
+from splitbrain.bench.shrinking.keep_interval import early_excerpt, late_excerpt
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.shrinker import renumbered, shrink
+from splitbrain.bench.time_budget import TimeBudget
+from splitbrain.reports.model.failure import cause
 from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only the tracer has costly runs")
 
 
-class UsedAfter(Allowance):
+class UsedAfter(TimeBudget):
     """A share of it is used as soon as there is a result."""
 
     def __init__(self, results: list[RunResult], share: float) -> None:
@@ -41,8 +41,8 @@ class UsedAfter(Allowance):
 
 @pytest.fixture(autouse=True)
 def costly(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (search, cuts):
-        monkeypatch.setattr(module, "kind_of_test", lambda test: replace(kind_of_test(test), costly=True))
+    for module in (shrinker, guided_passes):
+        monkeypatch.setattr(module, "runtime_kind_for", lambda test: replace(runtime_kind_for(test), costly=True))
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +83,7 @@ def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
     def interrupted(*arguments: object) -> bool:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(trials.Trials, "first", interrupted)
+    monkeypatch.setattr(attempts.ShrinkAttempts, "first", interrupted)
     assert renumbered(stale, Investigation()) == replace(stale, interrupted=True)
 
 
@@ -124,11 +124,11 @@ def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     stale: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def is_lucky(_: Investigation, result: RunResult) -> bool:
-        return result.test.seed == 3 * schedule.FEW_SEEDS
+        return result.test.seed == 3 * pass_order.FEW_SEEDS
 
     whole, told = next(chosen(stale)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
-    monkeypatch.setattr(schedule, "late_excerpt", lambda clues, test: [excerpt])
+    monkeypatch.setattr(pass_order, "late_excerpt", lambda clues, test: [excerpt])
     monkeypatch.setattr(Investigation, "is_reproduction", is_lucky)
     shrink(stale, Investigation(UsedAfter(told, 1.1)), tell=told.append)
     assert [each.test.requests for each in told] == [excerpt.requests]

@@ -5,9 +5,9 @@ from seed_search import first, seeds
 
 from splitbrain import run
 from splitbrain.bench.cli import main
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.reports.failure import failures_of
-from splitbrain.reports.names import shown_facts
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.reports.formatting.labels import shown_facts
+from splitbrain.reports.model.failure import failures_of
 
 STORED_NAME = "refused, yet visible"
 

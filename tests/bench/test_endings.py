@@ -18,15 +18,15 @@ from little_room import little_room
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.run import run
+from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.event import Event
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import FileJournal
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load, save
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.interrupts import INTERRUPTS
 
 LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
 FAILING = [
@@ -70,7 +70,7 @@ def press(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
         return function(*arguments, **options)
 
     monkeypatch.setattr(place, pressed)
-    monkeypatch.setattr(PRESSES, "_last", -inf)
+    monkeypatch.setattr(INTERRUPTS, "_last", -inf)
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
     def interrupted(*_: object, **__: object) -> str:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.reports.page.render", interrupted)
+    monkeypatch.setattr("splitbrain.reports.html.run_page.render", interrupted)
     assert main.run(FAILING) == 1
     assert "interrupted before all files were written" in capsys.readouterr().out
 
@@ -174,11 +174,11 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
 @pytest.mark.parametrize(
     ("place", "code", "headline"),
     [
-        ("playing.warnings_of", 1, "INVALID  invariant "),  # The history is not checked, but a monitor had seen enough.
+        ("execution.warnings_of", 1, "INVALID  invariant "),  # A monitor failed before the history was checked.
         ("run.record_of", 1, "INVALID  "),
-        ("keeper.Keeper.results", 1, "INVALID  "),
-        ("inquiry.inquiry.observed", 1, "INVALID  "),
-        ("directories.directory.RunDirectory.merge", 1, "INVALID  "),
+        ("run_writer.RunWriter.results", 1, "INVALID  "),
+        ("diagnosis.trace_rerun.observed", 1, "INVALID  "),
+        ("storage.run_directory.RunDirectory.merge", 1, "INVALID  "),
         ("cli.run_output.link_latest", 1, "INVALID  "),
     ],
 )
@@ -196,15 +196,15 @@ def test_ctrl_c_does_not_change_the_verdict_of_a_check(place: str, monkeypatch: 
     answers = (1, 2)  # the read is stale
     writes = [operation(number, "write", value, None) for number, value in enumerate(answers)]
     save(History([*writes, operation(2, "read", None, answers[0])]), "stale.jsonl")
-    monkeypatch.setattr(PRESSES, "_waits", True)  # of the command before
+    monkeypatch.setattr(INTERRUPTS, "_waits", True)  # of the command before
     press(f"cli.checking.{place}", monkeypatch)
     assert main.run(["check", "stale.jsonl", "--report", "page.html"]) == 1
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", ["world.LocalWorld._start", "machines.ThisMachine.close"])
+@pytest.mark.parametrize("place", ["runtime.LocalRuntime._start", "machines.ThisMachine.close"])
 def test_ctrl_c_while_processes_start_or_end_is_no_error(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    press(f"worlds.local.{place}", monkeypatch)
+    press(f"runtimes.local.{place}", monkeypatch)
     assert main.run(["run", "ping_pong", "--world", "local", "--seed", "1", "--operations", "5"]) == 2
 
 
@@ -214,7 +214,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
     def interrupted(*_: object) -> str:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.playing.warnings_of", interrupted)
+    monkeypatch.setattr("splitbrain.bench.execution.warnings_of", interrupted)
     assert main.run(["run", "ping_pong", "--bug", "previous-ping", "--faults", "none", "--seed", "1"]) == 2
     command = capsys.readouterr().err.splitlines()[-1].partition("the recorded history is saved; check it with: ")[2]
     assert main.run(command.split()[1:]) == 1
@@ -251,14 +251,14 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
 def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.search.Search._workers_pay_off", lambda _: True)
-    press(f"campaign.running.pool.{place}", monkeypatch)
+    monkeypatch.setattr("splitbrain.bench.campaign.seed_series.Search._workers_pay_off", lambda _: True)
+    press(f"campaign.execution.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", ["running.pool._Worker.begin", "counting.tally.Tally.add"])
+@pytest.mark.parametrize("place", ["execution.pool._Worker.begin", "grouping.tally.Tally.add"])
 def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -275,7 +275,7 @@ def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.Monke
         signal.raise_signal(signal.SIGTERM)
 
     monkeypatch.setattr("splitbrain.bench.cli.run_output.link_latest", terminated)
-    monkeypatch.setattr(PRESSES, "_last", -inf)
+    monkeypatch.setattr(INTERRUPTS, "_last", -inf)
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         assert main.run(FAILING) == 1
@@ -286,18 +286,18 @@ def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.Monke
 PRESSED_IN = """
 import signal, sys
 from splitbrain import __main__
-from splitbrain.reports import page
+from splitbrain.reports.html import run_page
 
 class Named:
     def __set_name__(self, owner, name):
         signal.raise_signal(signal.SIGINT)
 
-def render(*arguments, render=page.render, **named):
+def render(*arguments, render=run_page.render, **named):
     {code}
     return render(*arguments, **named)
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
-page.render = render
+run_page.render = render
 __main__.main()
 """
 

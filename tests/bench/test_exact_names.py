@@ -8,19 +8,19 @@ import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
 
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.judging.lost_writes import of_single_server, with_final_reads
-from splitbrain.bench.judging.stages import Verdicts
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.checking.lost_writes import of_single_server, with_final_reads
+from splitbrain.bench.checking.stages import Verdicts
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.explain import explain
-from splitbrain.reports.failure import cause, cause_formerly, failure_of
-from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.counterexample.explain import explain
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import cause, cause_formerly, failure_of
 from splitbrain.reports.trace.from_history import trace_of_history
 
 REFUSED: Sequence[Step] = [
@@ -100,7 +100,7 @@ def test_the_refused_write_is_a_hint_in_the_evidence_and_the_story() -> None:
     sentence, _, row, _ = explain(verdict, history, 0)
     assert "took effect" not in sentence
     assert row.endswith("would explain the result if it took effect")
-    trace = trace_of_history(JudgedRun(record(findings=()), history, [verdict]))
+    trace = trace_of_history(CheckedRun(record(findings=()), history, [verdict]))
     assert {each.operation for each in trace.key_events} == {0, 1, 2}
 
 
@@ -211,11 +211,11 @@ def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], 
     assert verdict.reason.endswith(f'{name} on key "x"')
 
 
-def row_of(history: History) -> Row:
-    run = JudgedRun(record(findings=()), history, of_single_server(Verdicts((judged(history),)), history).verdicts)
+def row_of(history: History) -> ResultRow:
+    run = CheckedRun(record(findings=()), history, of_single_server(Verdicts((judged(history),)), history).verdicts)
     failure = failure_of(run)
     assert failure is not None
-    row = Row(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
+    row = ResultRow(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
     return replace(
         row,
         cause=cause(run),

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
-from splitbrain.bench.directories.directory import read_recorded
 from splitbrain.bench.shrinking import workers
+from splitbrain.bench.storage.run_directory import read_recorded
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support import interrupts
 

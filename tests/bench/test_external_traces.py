@@ -12,13 +12,13 @@ from samples.made_runs import MadeRun
 from traced import needs_tracer
 
 import splitbrain
-from splitbrain.bench.inquiry.failed_run import FailedRun
+from splitbrain.bench.diagnosis.failed_run import FailedRun
 from splitbrain.bench.run import Recording
-from splitbrain.nemesis.fault import Place
+from splitbrain.nemesis.fault import FaultLocation
 from splitbrain.nemesis.loss import Loss
-from splitbrain.reports.record import Crash
-from splitbrain.reports.scenes import Change
-from splitbrain.reports.server_record import LONGEST_EXCERPT, LogLine, RoleSpan
+from splitbrain.reports.metrics.churn import Change
+from splitbrain.reports.model.record import Crash
+from splitbrain.reports.model.server_record import LONGEST_EXCERPT, LogLine, RoleSpan
 from splitbrain.reports.trace.external.context import WINDOW
 from splitbrain.reports.traffic.observations import FileCall
 
@@ -143,7 +143,10 @@ def test_a_power_failure_is_shown_when_it_happens_and_not_when_the_disk_stalls(
 
 @pytest.mark.parametrize("points", [1, 2])
 def test_a_place_is_shown_only_if_it_alone_repeats_the_failure(points: int) -> None:
-    run, place = missed("n1"), Place(server="n1", site="", operation="", words="before a sync", in_recovery=False)
+    run, place = (
+        missed("n1"),
+        FaultLocation(server="n1", site="", operation="", words="before a sync", in_recovery=False),
+    )
     for number in range(points):
         run.fault("kill", "n1", 1000 + 500 * number, 1100 + 500 * number, place=place)
     run.calls.append(FileCall("n1", 1000 * MS, "sync", "log", is_stopped=True))

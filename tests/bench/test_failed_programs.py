@@ -3,9 +3,9 @@
 import pytest
 
 from splitbrain import Fault, History, Operation
-from splitbrain.bench.judging.failed_programs import with_failed_programs
-from splitbrain.bench.judging.played import Played, Summary
-from splitbrain.bench.worlds.world import WorldRecord
+from splitbrain.bench.checking.failed_programs import with_failed_programs
+from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.runtimes.runtime import RuntimeRecord
 from splitbrain.nemesis.fault import Effect
 
 
@@ -23,7 +23,7 @@ def execution(index, time, fails):
 def test_a_failure_counts_unless_a_fault_explains_it(failed_at, counts):
     times = sorted((0, 50, failed_at))
     history = History([execution(index, time, time == failed_at) for index, time in enumerate(times)])
-    summary = Summary(operations=3, healed_at=30, ended_at=70, units=(), findings=(), liveness=None)
-    world = WorldRecord(effects=(Effect(unit=0, family="kill", started=20, stopped=30, count=1),))
-    played = Played(history, summary, [Fault(unit=0, family="kill", at=20, lasts=10)], world)
+    summary = RunnerSummary(operations=3, healed_at=30, ended_at=70, units=(), findings=(), liveness=None)
+    world = RuntimeRecord(effects=(Effect(unit=0, family="kill", started=20, stopped=30, count=1),))
+    played = FinishedRun(history, summary, [Fault(unit=0, family="kill", at=20, lasts=10)], world)
     assert [each.time for each in with_failed_programs(played).summary.findings] == [failed_at + 1] * counts

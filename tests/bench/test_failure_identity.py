@@ -13,10 +13,10 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.directories.kept_runs import kept_runs
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.failure import failure_of, first_sign
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.storage.saved_runs import list_saved_runs
+from splitbrain.reports.model.failure import failure_of, first_sign
 
 SYSTEM = "two_bugs:system"
 CAMPAIGN = ["campaign", SYSTEM, "--faults=kill", "--operations=20", "--seed=0", "--seeds=10", "--keep=1", "--json"]
@@ -62,7 +62,7 @@ def test_all_outputs_use_one_name(monkeypatch, capsys):
     name = "crash: AssertionError in Server.check"
     assert command([*CAMPAIGN, "--junit=junit.xml"]) == 1
     assert json.loads(capsys.readouterr().out)["causes"][0]["name"] == name
-    (example,) = (each for each in kept_runs(Path("runs")) if each.failure == name)
+    (example,) = (each for each in list_saved_runs(Path("runs")) if each.failure == name)
     for file in (Path("junit.xml"), example.directory.parent / "index.html", example.directory / "report.html"):
         assert name.lower() in file.read_text().lower(), file
     command(["explain", str(example.directory)])

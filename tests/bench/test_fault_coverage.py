@@ -2,8 +2,8 @@
 
 import pytest
 
-from splitbrain.bench.judging.fault_coverage import is_any_tested
-from splitbrain.bench.judging.writes import acknowledged_writes
+from splitbrain.bench.checking.fault_coverage import is_any_tested
+from splitbrain.bench.checking.writes import acknowledged_writes
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 

@@ -18,7 +18,7 @@ pathlib.Path(__file__).with_name("imported").touch()
 """
 SERVE = """
 import pathlib, sys, threading, urllib.request
-from splitbrain.bench.serving.server import RunServer
+from splitbrain.bench.web.server import RunServer
 
 server = RunServer(pathlib.Path(sys.argv[1]), "127.0.0.1", 0)
 threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -10,11 +10,11 @@ from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 
 import splitbrain
 from splitbrain import Budget, History, Test, Verdict, Workload
+from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
-from splitbrain.bench.judging.judge import Asked, judge
 from splitbrain.checkers.data_types.sets import set_full
-from splitbrain.checkers.gate import gated
+from splitbrain.checkers.input_validation import gated
 from splitbrain.checkers.models.catalogue import NAMES, named
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions import EVERY, isolation
@@ -36,17 +36,17 @@ def check(*arguments):
 
 
 def everything_to_ask():
-    yield from ((name, Asked(named(ARGUMENTS.get(name, name)))) for name in NAMES)
-    yield from ((name, Asked(workload=workload(name))) for name in WORKLOADS)
-    yield from ((level, Asked(isolation(level))) for level in EVERY)
-    yield from ((level, Asked(level=level)) for level in ("sequential", "causal", "session-guarantees"))
+    yield from ((name, CheckOptions(named(ARGUMENTS.get(name, name)))) for name in NAMES)
+    yield from ((name, CheckOptions(workload=workload(name))) for name in WORKLOADS)
+    yield from ((level, CheckOptions(isolation(level))) for level in EVERY)
+    yield from ((level, CheckOptions(level=level)) for level in ("sequential", "causal", "session-guarantees"))
 
 
 def judge_by_everything(history):
     """No workload, model or level raises an internal error, or passes the history without judging its answers."""
     for name, asked in everything_to_ask():
         try:
-            checked = next(judge(history, asked, Budget(seconds=2)))
+            checked = next(check_history(history, asked, Budget(seconds=2)))
         except SplitbrainError:
             continue
         if checked.grade == "valid":

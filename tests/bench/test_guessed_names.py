@@ -15,7 +15,7 @@ from splitbrain.bench.cli.commands import COMMANDS, _load
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.cli.series import Series
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.replay_command import command
+from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 
 SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"

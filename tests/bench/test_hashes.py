@@ -12,7 +12,7 @@ import pytest
 
 from splitbrain import Test
 from splitbrain.bench.cli.handler_watchdog import THREADS, code_of, handler_of
-from splitbrain.bench.driving.replay_command import again
+from splitbrain.bench.runner.replay_command import replay_guarantee
 
 SHOWS = """
 import os
@@ -53,15 +53,15 @@ def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> Non
         hash_randomization = 1
 
     monkeypatch.setattr(sys, "flags", Flags)
-    assert again(Test(system="raft", workload="register", seed=1), equal=True) == "replays it exactly"
+    assert replay_guarantee(Test(system="raft", workload="register", seed=1), equal=True) == "replays it exactly"
     own = Test(system="mine:system", workload="register", seed=1, servers=3)
-    assert "unless a node depends on set iteration order" in again(own, equal=True)
+    assert "unless a node depends on set iteration order" in replay_guarantee(own, equal=True)
     Flags.hash_randomization = 0
-    assert again(own, equal=True) == "replays it exactly"
+    assert replay_guarantee(own, equal=True) == "replays it exactly"
 
 
 def test_the_handler_that_a_simulation_waits_for_is_found() -> None:
-    simulator, service = _caller("bench.worlds.simulated.loop"), _caller("bench.worlds.services.nodes")
+    simulator, service = _caller("bench.runtimes.simulated.loop"), _caller("bench.runtimes.services.nodes")
     seen: list[types.FrameType] = []
 
     def handler() -> None:

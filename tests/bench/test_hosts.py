@@ -7,8 +7,8 @@ import pytest
 
 from splitbrain.bench.definition.hosts import Host, Remote, parse_host, read_hosts
 from splitbrain.bench.definition.test import Test, run_id
-from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import run
+from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 
 

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.execution.job import Job, without_result
 from splitbrain.bench.cli.series import Series
 
 

@@ -13,11 +13,11 @@ from traced import needs_tracer
 from splitbrain import Outline, Plan, Test, UsageError
 from splitbrain.bench.cli.recorded_runs import in_bundle
 from splitbrain.bench.definition.input_files import current_hashes, input_hashes
-from splitbrain.bench.definition.own_files import file_at
-from splitbrain.bench.directories.directory import Recorded, RunDirectory
-from splitbrain.bench.directories.stored_bundles import find_bundle, store_bundle
-from splitbrain.bench.driving.preparation import provenance_of
-from splitbrain.bench.worlds.bundle import bundle_of
+from splitbrain.bench.definition.user_files import file_at
+from splitbrain.bench.runner.preparation import provenance_of
+from splitbrain.bench.runtimes.bundle import bundle_of
+from splitbrain.bench.storage.run_directory import RunDirectory, StoredTest
+from splitbrain.bench.storage.stored_bundles import find_bundle, store_bundle
 
 ADAPTER = """
 from splitbrain import Lines, store
@@ -142,7 +142,7 @@ def test_a_project_in_the_home_folder_excludes_its_toolchains(project, monkeypat
 def stored_run(project):
     test = Test("raft", seed=1, include="named")
     provenance = replace(provenance_of(test), inputs=current_hashes({"read": ""}))
-    run = RunDirectory(project / "runs/night/run", Recorded(test=test, provenance=provenance), Plan((), Outline(0)))
+    run = RunDirectory(project / "runs/night/run", StoredTest(test=test, provenance=provenance), Plan((), Outline(0)))
     run.journal.close()
     bundle = bundle_of([test], [file_at("read")])
     store_bundle(project / "runs", bundle)

@@ -11,7 +11,7 @@ from stored_plans import stored
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.reports.explain import explain
+from splitbrain.reports.counterexample.explain import explain
 
 
 @pytest.fixture(autouse=True)

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli import main
-from splitbrain.bench.judging.stages import judging
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
 from splitbrain.checkers.models import by_name
@@ -31,7 +31,7 @@ def stale(tmp_path: Path) -> str:
 
 
 def test_each_stage_says_more(stale: str) -> None:
-    decided, shown, graded = judging(load(stale), (linearizable(by_name("register")),), Budget())
+    decided, shown, graded = check_in_stages(load(stale), (linearizable(by_name("register")),), Budget())
     assert [each.verdicts[0].validity for each in (decided, shown, graded)] == [Validity.INVALID] * 3
     assert decided.verdicts[0].reason == "not linearizable"
     assert not decided.verdicts[0].evidence
@@ -43,7 +43,7 @@ def test_each_stage_says_more(stale: str) -> None:
 
 def test_a_valid_history_has_one_stage(stale: str) -> None:
     history = load(stale)
-    (judged,) = judging(History(history.operations[:2]), (linearizable(by_name("register")),), Budget())
+    (judged,) = check_in_stages(History(history.operations[:2]), (linearizable(by_name("register")),), Budget())
     assert (judged.verdicts[0].validity, judged.next) == (Validity.VALID, "")
 
 

@@ -7,7 +7,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, Test
-from splitbrain.bench.suites.variants import variants
+from splitbrain.bench.testing.variants import variants
 
 SAVE, SYNC = 'fopen("data", "w");', 'fclose(file)) err(1, "write");'
 HARMLESS = {

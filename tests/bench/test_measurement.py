@@ -6,18 +6,18 @@ from pathlib import Path
 import pytest
 
 from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node, System, Test, Tolerance, Trigger, run
+from splitbrain.bench.checking.leaders import Leaders
+from splitbrain.bench.checking.writes import acknowledged_writes
 from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.workload import Calls, Workload
-from splitbrain.bench.directories.directory import read_results
-from splitbrain.bench.judging.leaders import Leaders
-from splitbrain.bench.judging.writes import acknowledged_writes
+from splitbrain.bench.storage.run_directory import read_results
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.registers import register
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Unit
-from splitbrain.reports.server_record import RoleSpan
-from splitbrain.reports.tested import Tested
+from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.server_record import RoleSpan
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.raft import system as raft
 
@@ -261,8 +261,8 @@ def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str,
 
 
 def test_counts_add_up_and_unknown_stays_unknown() -> None:
-    total = Tested(writes=2, episodes={"kill": 1}) + Tested(restarts=1, episodes={"kill": 2, "pause": 1})
-    assert total == Tested(writes=2, restarts=1, episodes={"kill": 3, "pause": 1})
+    total = RunCounts(writes=2, episodes={"kill": 1}) + RunCounts(restarts=1, episodes={"kill": 2, "pause": 1})
+    assert total == RunCounts(writes=2, restarts=1, episodes={"kill": 3, "pause": 1})
 
 
 def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:

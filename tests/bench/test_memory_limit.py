@@ -17,7 +17,7 @@ def judge(*_):
     while True:
         held = (held, 1)  # small objects, which leave no room to handle an error
 
-checking.judge = judge
+checking.check_history = judge
 size = int(re.search(r"{field}:\\s*(\\d+)", open("/proc/self/status").read())[1]) << 10
 resource.setrlimit(resource.{limit}, (size + (40 << 20), resource.getrlimit(resource.{limit})[1]))
 sys.exit(main.run(["check", "history.jsonl"]))

@@ -10,7 +10,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli import main
-from splitbrain.bench.driving.driver import Record
+from splitbrain.bench.runner.main_loop import EventRecorder
 
 GRADES = "valid|invalid|crashed|inconclusive|interrupted"
 CODES = {"valid": 0, "invalid": 1, "crashed": 1}
@@ -94,7 +94,7 @@ class Places:
 @pytest.fixture
 def places(tmp_path, monkeypatch, capsys, brief):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry._observe", lambda *_: None)  # It takes long.
+    monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
     return Places(capsys)
 
 
@@ -145,14 +145,14 @@ def test_a_file(places, grade, records):
 
 
 def test_an_interrupted_run(places, monkeypatch):
-    write = Record.write
+    write = EventRecorder.write
 
     def interrupting(self, event):
         write(self, event)
         if len(self.events) == 40:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(Record, "write", interrupting)
+    monkeypatch.setattr(EventRecorder, "write", interrupting)
     places.command("run", *described({})[2], "--json")
     places.kept(Path("runs/latest"))
     places.checks("runs/latest")

@@ -26,7 +26,7 @@ def said(*arguments: str) -> int:
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""
-    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry._observe", lambda *_: None)  # It takes long.
+    monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.TraceRerun._observe", lambda *_: None)  # It takes long.
     broken = finding(name, next(iter(system(name).bugs))).test
     for test, expected in ((broken, "invalid"), (passing(name, workload=broken.workload).test, "valid")):
         result = splitbrain.run(test, tmp_path / expected)

@@ -13,15 +13,15 @@ from stored_plans import stored
 from splitbrain import ContractError, Fault, FaultModel, Test, Tolerance, UsageError, run, service
 from splitbrain.bench.cli import replay
 from splitbrain.bench.definition.generators import Update
-from splitbrain.bench.driving.outage import Outages
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.driving.replay_command import command
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.bench.worlds.actions import Inject
-from splitbrain.bench.worlds.running.injector import SEEN_WITHIN
+from splitbrain.bench.runner.controllers.outage import Outages
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.replay_command import command
+from splitbrain.bench.runtimes.actions import Inject
+from splitbrain.bench.runtimes.live_cluster.injector import SEEN_WITHIN
+from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.histories.event import Completion, Invocation
-from splitbrain.nemesis.outages import LONGEST, Target, outages
 from splitbrain.nemesis.plan import Outline
+from splitbrain.nemesis.planning.outages import LONGEST, Target, outages
 
 SECOND = 10**9
 DATABASE = FaultModel({"server": Tolerance(kill=1, pause=1)}, None, "", leaders=True, foreign=True, tempo=4)

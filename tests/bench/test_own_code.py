@@ -9,16 +9,16 @@ from explained_services import mapped, mistyped, stalled, unmapped
 from traces import selected, trace_of
 
 from splitbrain import ContractError, Request, Test, UsageError, run, service
-from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.judged_run import JudgedRun, shrinkage
-from splitbrain.reports.record import Size
-from splitbrain.reports.server_record import RoleSpan, ServerRecord
+from splitbrain.reports.events.schema import IMPORTANT, UNCAUGHT
+from splitbrain.reports.model.checked_run import CheckedRun, shrinkage
+from splitbrain.reports.model.record import Size
+from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.trace.from_history import trace_of_history
-from splitbrain.reports.trace.schema import IMPORTANT, UNCAUGHT
 from splitbrain.systems.primary_backup.client import Client
 
 SOURCE = Path(explained_services.__file__).read_text().splitlines()
@@ -109,7 +109,7 @@ def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:
     roles = tuple(RoleSpan(name, "leader", start, start + 50) for name, start in leaders)
     servers = ServerRecord(names=("n1", "n2", "n3"), asked={}, roles=roles, logs=())
     record = run(Test("ping_pong", bug="previous-ping", seed=0, operations=5)).record
-    assert selected(trace_of_history(JudgedRun(record, history, [verdict], servers)), node="n2", role="leader")
-    violation = JudgedRun(record, history, [verdict]).violation
+    assert selected(trace_of_history(CheckedRun(record, history, [verdict], servers)), node="n2", role="leader")
+    violation = CheckedRun(record, history, [verdict]).violation
     assert violation is not None
     assert violation.sentence.endswith("a list of 20 elements (lost: the value 20 and 29 other values)")

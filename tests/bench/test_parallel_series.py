@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.campaign import search
-from splitbrain.bench.campaign.running.job import carry_out
+from splitbrain.bench.campaign import seed_series
+from splitbrain.bench.campaign.execution.job import carry_out
 from splitbrain.bench.cli import main
-from splitbrain.bench.worlds.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.throttling import tree
 
 OWN_SYSTEM = """
 from dataclasses import replace
@@ -28,9 +28,9 @@ system = replace(PING_PONG, name="own")
 WITH_WORKERS = """
 import sys
 from splitbrain.bench.cli import main
-from splitbrain.bench.campaign import search
+from splitbrain.bench.campaign import seed_series
 
-search.LOADING = 0
+seed_series.LOADING = 0
 sys.exit(main.run(sys.argv[1:]))
 """
 """The command, with workers from the second seed on."""
@@ -135,8 +135,8 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
         return sorted(json.loads(path.read_text())["test"]["seed"] for path in Path("runs/default").glob("*/test.json"))
 
     assert main.run(["run", *FAILING, "--seed", "3", "--until-failure"]) == 1
-    monkeypatch.setattr(search, "Pool", Backwards)
-    monkeypatch.setattr(search.Search, "run", lambda self: self._in_workers(self._jobs()))
+    monkeypatch.setattr(seed_series, "Pool", Backwards)
+    monkeypatch.setattr(seed_series.Search, "run", lambda self: self._in_workers(self._jobs()))
     capsys.readouterr()
     assert main.run(["run", *FAILING, "--until-failure", "-j", "3", "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["tests"] == 1
@@ -150,8 +150,10 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
 )
 def test_workers_start_only_if_they_save_time(monkeypatch, seconds_per_seed, seeds, jobs, has_workers):
     clock, pools = count(step=seconds_per_seed), []
-    monkeypatch.setattr(search, "processor_time", lambda: next(clock))
-    monkeypatch.setattr(search, "Pool", lambda size, forking, early: pools.append(size) or Backwards(size, forking))
+    monkeypatch.setattr(seed_series, "processor_time", lambda: next(clock))
+    monkeypatch.setattr(
+        seed_series, "Pool", lambda size, forking, early: pools.append(size) or Backwards(size, forking)
+    )
     assert main.run(f"run ping_pong --faults none --operations 5 --seed 1 --seeds {seeds} -j {jobs}".split()) == 0
     assert pools == [jobs] * has_workers
 
@@ -160,7 +162,7 @@ def test_workers_start_only_if_they_save_time(monkeypatch, seconds_per_seed, see
 def test_a_failure_is_shown_before_it_is_shrunk(monkeypatch, capsys, series):
     shown = []
     monkeypatch.setattr(
-        "splitbrain.bench.shrinking.smallest.keep_smallest",
+        "splitbrain.bench.shrinking.stored_run.shrink_and_save",
         lambda *_, **__: shown.append(capsys.readouterr().err) or (None, True),
     )
     assert main.run(["run", *FAILING, *series, "--shrink"]) == 1

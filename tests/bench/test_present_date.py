@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from splitbrain import Test, UsageError
-from splitbrain.bench.present_date import with_date_fallback
+from splitbrain.bench.date_fallback import with_date_fallback
 
 STORED, PRESENT = "2030-01-01", "2030-06-01"
 

@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from splitbrain import Test
-from splitbrain.bench.definition.own_files import hashes, named_paths
-from splitbrain.bench.worlds.provenance import Provenance, differences, provenance
+from splitbrain.bench.definition.user_files import hashes, named_paths
+from splitbrain.bench.runtimes.provenance import Provenance, differences, provenance
 
 RECORDED = Provenance(
     splitbrain="0.1.0", python="3.11.7", commits={"splitbrain": "a" * 40}, dependencies={"msgspec": "0.19"}

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Test, run, service
-from splitbrain.reports.record import EXACT_REPLAY, SAME_SEED
+from splitbrain.reports.model.record import EXACT_REPLAY, SAME_SEED
 
 BUGGY = {"bug": "previous-ping", "seed": 1, "faults": "none"}
 

@@ -3,9 +3,9 @@
 import pytest
 
 from splitbrain import Fault, Test, UsageError, run
-from splitbrain.bench.aiming.scheduler import kinds_of
 from splitbrain.bench.cli.campaign_file import of_tests
-from splitbrain.bench.driving.replay_command import command
+from splitbrain.bench.runner.replay_command import command
+from splitbrain.bench.search.scheduler import kinds_of
 from splitbrain.support.units import SECOND
 
 KILL = Fault(family="kill", on="s1", at="1s", lasts="1s")

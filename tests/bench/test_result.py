@@ -2,15 +2,15 @@
 
 import pytest
 
-from splitbrain.bench.exits import of_grade, worst
-from splitbrain.bench.judging.grades import Observed, grade_history, grade_of
-from splitbrain.bench.judging.objections import objection_to_faults
+from splitbrain.bench.checking.grades import RuntimeFindings, grade_history, grade_of
+from splitbrain.bench.checking.inconclusive import objection_to_faults
+from splitbrain.bench.exit_codes import exit_code_for, worst
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect, Fault
-from splitbrain.reports.record import Finding, Liveness
+from splitbrain.reports.model.record import Finding, Liveness
 
 LIVE = Liveness(promised=True, met=True, sentence="served")
 DEAD = Liveness(promised=True, met=False, sentence="client c0: no read succeeded within 5 s")
@@ -37,7 +37,7 @@ VALID, INVALID, UNKNOWN = (verdict(validity) for validity in (Validity.VALID, Va
 
 def grade_run(history, verdicts, findings, liveness, plan, effects, healed_at=None) -> tuple[str, str]:
     objection = objection_to_faults(history, plan, effects, healed_at)
-    return grade_of(history, verdicts, Observed(findings, liveness, objection=objection and objection.graded))
+    return grade_of(history, verdicts, RuntimeFindings(findings, liveness, objection=objection and objection.graded))
 
 
 def test_a_valid_run() -> None:
@@ -102,7 +102,7 @@ def test_an_f_that_was_never_ok_in_twenty_tries_is_vacuous() -> None:
 
 def test_exit_codes() -> None:
     grades = ("valid", "invalid", "unknown", "vacuous", "inert", "interrupted")
-    assert [of_grade(grade) for grade in grades] == [0, 1, 2, 2, 2, 2]
+    assert [exit_code_for(grade) for grade in grades] == [0, 1, 2, 2, 2, 2]
 
 
 def test_of_several_exit_codes_one_counts() -> None:

@@ -8,15 +8,15 @@ import pytest
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.directories.directory import Recorded, RunDirectory, find_run, read_recorded
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.provenance import Provenance
+from splitbrain.bench.runtimes.provenance import Provenance
+from splitbrain.bench.storage.run_directory import RunDirectory, StoredTest, find_run, read_recorded
 from splitbrain.errors import RunDirectoryError
 from splitbrain.nemesis.plan import Outline, Plan
 
 PING = Test(system="ping_pong", workload="ping", seed=1, operations=5)
 PLAN = Plan((), Outline(1))
-RECORDED = Recorded(test=PING, provenance=Provenance(splitbrain="0", python="3", commits={}, dependencies={}))
+RECORDED = StoredTest(test=PING, provenance=Provenance(splitbrain="0", python="3", commits={}, dependencies={}))
 
 
 def contents(place: Path) -> dict[str, bytes]:

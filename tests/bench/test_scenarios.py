@@ -10,16 +10,16 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Tolerance, Trigger, UsageError, run
 from splitbrain.bench.definition.generators import Context, Each, Update, Wait
-from splitbrain.bench.directories.directory import read_plan
-from splitbrain.bench.driving.liveness import Probes
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.driving.rounds import Rounds
 from splitbrain.bench.run import Recording
-from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.bench.runner.liveness import Probes
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.requests.scenario import Rounds
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.histories.event import Completion, Invocation
-from splitbrain.nemesis.handwritten import require_sense
-from splitbrain.nemesis.outages import Target
-from splitbrain.nemesis.scenarios import scenarios
+from splitbrain.nemesis.planning.outages import Target
+from splitbrain.nemesis.planning.scenarios import scenarios
+from splitbrain.nemesis.schedule_file import require_sense
 from splitbrain.nemesis.selection import allowed
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel

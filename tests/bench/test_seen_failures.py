@@ -15,11 +15,11 @@ from stored_plans import stored
 from traced import needs_tracer
 
 from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, linearizable, run, verify
-from splitbrain.bench.campaign.running.in_process import Here
+from splitbrain.bench.campaign.execution.in_process import Here
+from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.judging.stages import judging
 from splitbrain.checkers.anomaly_names import anomaly_name
-from splitbrain.reports.story import Story
+from splitbrain.reports.model.trace_summary import TraceSummary
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
@@ -241,7 +241,7 @@ def test_ctrl_c_in_a_later_checker_leaves_the_verdict_of_an_earlier_one():
             raise KeyboardInterrupt
 
     history = run(stored("stale backup")).history
-    (judged,) = judging(history, [linearizable("kv"), Interrupted()], Budget())
+    (judged,) = check_in_stages(history, [linearizable("kv"), Interrupted()], Budget())
     assert (judged.verdicts[0].validity, judged.interrupted) == (Validity.INVALID, True)
 
 
@@ -251,6 +251,6 @@ def test_ctrl_c_in_the_rerun_of_an_explained_failure_ends_the_series(monkeypatch
             raise KeyboardInterrupt
 
     made = MadeUpRuns(monkeypatch, lambda had: "lost write", step)
-    monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: (Story(sentences=()), None))
+    monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: (TraceSummary(sentences=()), None))
     assert command(["run", *TEST, "--seeds", "3", "-j", "1", "--no-shrink"]) == 1
     assert {each.test.seed for each in made.runs} == {1}

@@ -11,7 +11,7 @@ import pytest
 from served_runs import LINE, ROW, served
 
 from splitbrain.bench.cli import main
-from splitbrain.bench.serving.server import RunServer
+from splitbrain.bench.web.server import RunServer
 
 
 @pytest.fixture

@@ -14,12 +14,10 @@ from stored_plans import stored
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.run import Recording, RunResult
-from splitbrain.bench.shrinking.clues import clues_of
-from splitbrain.bench.shrinking.cuts import each_plain_fault
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.shrinking.layout import Bracketed, folded
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.bench.shrinking.steps import (
+from splitbrain.bench.shrinking.code_format import Bracketed, folded
+from splitbrain.bench.shrinking.failure_hints import clues_of
+from splitbrain.bench.shrinking.guided_passes import each_plain_fault
+from splitbrain.bench.shrinking.passes import (
     Reduction,
     fewer_clients,
     fewer_faults,
@@ -28,7 +26,9 @@ from splitbrain.bench.shrinking.steps import (
     shorter_waits,
     simpler_values,
 )
-from splitbrain.reports.failure import cause, failure_of
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.reports.model.failure import cause, failure_of
 from splitbrain.support.units import MILLISECOND
 
 BUGS = ("sequential", "lost broadcast", "reused offset")

@@ -12,30 +12,30 @@ from stored_plans import stored
 
 from splitbrain import Fault, Outline, Plan, Request, RunResult, Scene, Test, run
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.shrinking.attempts import ShrinkAttempts
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
-from splitbrain.bench.shrinking.clues import clues_of, suspects
-from splitbrain.bench.shrinking.cuts import (
+from splitbrain.bench.shrinking.churn_passes import SHORT_WALK, tails_before_damage, walk_windows
+from splitbrain.bench.shrinking.drop_interval import with_pause
+from splitbrain.bench.shrinking.failure_hints import clues_of, suspects
+from splitbrain.bench.shrinking.guided_passes import (
     PATIENCE,
     cores_with_specific_messages,
     fewer_requests,
     fewer_requests_until_stuck,
     rerolled_cores,
 )
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.bench.shrinking.scenes import SHORT_WALK, tails_before_damage, walk_windows
-from splitbrain.bench.shrinking.schedule import schedule
-from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.pass_order import schedule
+from splitbrain.bench.shrinking.passes import fewer_clients
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.shrinker import shrink
 from splitbrain.bench.shrinking.specific_messages import with_one_message_class
-from splitbrain.bench.shrinking.steps import fewer_clients
-from splitbrain.bench.shrinking.stretches import with_pause
-from splitbrain.bench.shrinking.trials import Trials
 from splitbrain.bench.shrinking.workers import Workers
 from splitbrain.support.units import SECOND
 
 PING = Test("ping_pong", seed=100, operations=5, faults="none")
 
 
-def trials_of(test: Test, fails: Callable[[Test], bool]) -> Trials:
+def trials_of(test: Test, fails: Callable[[Test], bool]) -> ShrinkAttempts:
     """Real runs, of which `fails` decides whether they count as the failure."""
 
     class Scripted(Investigation):
@@ -44,7 +44,7 @@ def trials_of(test: Test, fails: Callable[[Test], bool]) -> Trials:
 
     investigation = Scripted()
     investigation.subject = run(test)
-    trials = Trials(investigation, Workers(), Checkpoint())
+    trials = ShrinkAttempts(investigation, Workers(), Checkpoint())
     trials.allow(10)
     return trials
 
@@ -164,7 +164,7 @@ def test_windows_cover_every_scene_before_the_failure() -> None:
     scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
     walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))
     late_crash = SimpleNamespace(time=walk.record.ended_at, operations=())
-    with patch("splitbrain.bench.shrinking.scenes.failure_of", return_value=late_crash):
+    with patch("splitbrain.bench.shrinking.churn_passes.failure_of", return_value=late_crash):
         windows = [test.plan.walk for test in walk_windows(walk)]
     assert max(map(len, windows)) <= SHORT_WALK
     assert {pair for window in windows for pair in pairwise(window)} == set(pairwise(scenes))

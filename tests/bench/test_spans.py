@@ -3,7 +3,7 @@
 from random import Random
 
 from splitbrain import Completion, History, Invocation, check, register
-from splitbrain.bench.driving.spans import narrowed
+from splitbrain.bench.runner.operation_times import narrowed
 
 
 def test_a_stale_read_that_overlaps_the_write_only_for_the_bench_is_found():

@@ -7,8 +7,8 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request
 from splitbrain.bench.definition.test import Test, run_id
-from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import run
+from splitbrain.bench.runner.replay_command import command
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion
 from splitbrain.support.units import SECOND

@@ -1,7 +1,7 @@
 """The variants that a regression test tries once it passes."""
 
 from splitbrain import Fault, Request, Test
-from splitbrain.bench.suites.variants import variants
+from splitbrain.bench.testing.variants import variants
 from splitbrain.support.units import SECOND
 
 

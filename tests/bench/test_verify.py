@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain import Fault, Request, Test, UsageError, load, run, verify
-from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.run import keep
+from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.support.units import MILLISECOND
 
 

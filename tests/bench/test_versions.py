@@ -4,8 +4,8 @@ import sys
 
 import pytest
 
-from splitbrain.bench.campaign.counting.versions import Tally, comparisons, fisher
-from splitbrain.bench.worlds.databases.programs import chosen_programs
+from splitbrain.bench.campaign.grouping.versions import Tally, comparisons, fisher
+from splitbrain.bench.runtimes.adapters.programs import chosen_programs
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program
 

@@ -7,14 +7,14 @@ from msgspec.structs import replace
 from seed_search import first, seeds
 
 from splitbrain import Test, run
-from splitbrain.bench.allowance import Allowance
-from splitbrain.bench.campaign.counting.former_causes import former_causes
+from splitbrain.bench.campaign.grouping.former_causes import former_causes
 from splitbrain.bench.investigation import Investigation
-from splitbrain.bench.shrinking import carrying_on
-from splitbrain.bench.shrinking.carrying_on import carry_on
+from splitbrain.bench.shrinking import client_impact
+from splitbrain.bench.shrinking.client_impact import carry_on
+from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.errors import UsageError
-from splitbrain.reports.cause import alike
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.systems.store_words import command_in_words
 
 
@@ -48,7 +48,7 @@ def test_a_goal_without_sense_is_refused(options):
 
 
 def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives(unseen, monkeypatch):
-    monkeypatch.setattr(carrying_on, "SECONDS", inf)
+    monkeypatch.setattr(client_impact, "SECONDS", inf)
     carried, sentence = carry_on(unseen, Investigation())
     assert failure_of(carried).kind == "answer"
     assert carried.record.findings[0] == unseen.record.findings[0]
@@ -57,9 +57,9 @@ def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives
 
 
 def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
-    monkeypatch.setattr(carrying_on, "SHARE", 0)
+    monkeypatch.setattr(client_impact, "SHARE", 0)
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
-    carried, sentence = carry_on(harmless, Investigation(Allowance(1000)))
+    carried, sentence = carry_on(harmless, Investigation(TimeBudget(1000)))
     assert carried is harmless
     assert "1 rerun with additional faults (limit: 3 s" in sentence
 
@@ -70,4 +70,4 @@ def test_an_invariant_in_words_is_still_known_by_its_tuples(one, other):
     today = f"in slot 5, s3 executes {command_in_words(one)}, but s2 executed {command_in_words(other)}"
     released = f"in slot 5, s3 executes {one}, but another replica executed {other}"
     assert "None" not in today
-    assert f"one-value: {alike(released)}" in former_causes(f"one-value: {alike(today)}")
+    assert f"one-value: {normalize_message(released)}" in former_causes(f"one-value: {normalize_message(today)}")

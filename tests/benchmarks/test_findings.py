@@ -10,7 +10,7 @@ from cases import CASES
 from splitbrain import Budget, load
 from splitbrain.bench.definition.catalogue import workload
 from splitbrain.checkers.verdict import Validity
-from splitbrain.nemesis.handwritten import load_schedule
+from splitbrain.nemesis.schedule_file import load_schedule
 
 ROOT = Path(__file__).resolve().parents[2]
 STORED = sorted((ROOT / "tests" / "findings").glob("*.jsonl.gz"))

@@ -9,8 +9,8 @@ from known_bugs import Attempt, benchmark, cell, home_of, search
 
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.preparation import deploy, families, resolve
-from splitbrain.bench.worlds.choice import kind_of
+from splitbrain.bench.runner.preparation import deploy, families, resolve
+from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import SECOND

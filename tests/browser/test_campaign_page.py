@@ -8,7 +8,7 @@ import pytest
 from served_runs import LINE, served
 
 from splitbrain.bench.cli import main
-from splitbrain.reports.overview import FailureGroup, ListedRun, Overview, TrendPoint, render_overview
+from splitbrain.reports.html.campaign_page import FailureGroupRow, ListedRun, Overview, TrendPoint, render_overview
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ def page(browser: Any) -> Iterator[Any]:
 @pytest.fixture
 def ten_groups(page: Any, tmp_path: Path) -> Any:
     groups = [
-        FailureGroup(
+        FailureGroupRow(
             status="new",
             tone="bad",
             name=f"anomaly{number}",

@@ -13,8 +13,8 @@ from splitbrain import check, linearizable, run
 from splitbrain.bench.cli import main
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
-from splitbrain.reports.page import render, render_check
-from splitbrain.reports.trace.state import state_after
+from splitbrain.reports.events.state import state_after
+from splitbrain.reports.html.run_page import render, render_check
 from splitbrain.reports.trace.storage import read_trace
 
 pytestmark = pytest.mark.slow

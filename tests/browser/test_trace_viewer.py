@@ -23,8 +23,8 @@ from samples.traced_run import (
     traced_run,
 )
 
-from splitbrain.reports.trace.schema import FinalState, Node, Ownership, Window
-from splitbrain.reports.viewer.redaction import redacted
+from splitbrain.reports.events.schema import FinalState, Node, Ownership, Window
+from splitbrain.reports.html.viewer.redaction import redacted
 
 pytestmark = pytest.mark.slow
 

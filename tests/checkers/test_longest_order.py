@@ -9,8 +9,8 @@ from oracles.small_objects import histories
 from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability.longest_order import find
-from splitbrain.checkers.linearizability.longest_order.find import WINDOW, longest_order
+from splitbrain.checkers.linearizability.partial_linearization import find
+from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW, longest_order
 from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED, Deadline
 from splitbrain.checkers.models.catalogue import by_name
 from splitbrain.checkers.models.model import Model

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from splitbrain.checkers.linearizability.counterexample.confirm import FEW, SURE, is_evidence
+from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.cells import cell_columns
 from splitbrain.checkers.linearizability.engines.columns import register_columns, table_columns
 from splitbrain.checkers.linearizability.engines.engine import EngineResult
-from splitbrain.checkers.linearizability.evidence.confirm import FEW, SURE, is_evidence
-from splitbrain.checkers.linearizability.evidence.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.orders.sequential_orders import is_sequential

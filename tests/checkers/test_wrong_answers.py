@@ -5,8 +5,8 @@ from msgspec.structs import replace
 from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 
 from splitbrain import Budget, check
+from splitbrain.bench.checking.check_history import CheckOptions, check_history
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
-from splitbrain.bench.judging.judge import Asked, judge
 from splitbrain.checkers.models.catalogue import NAMES, named
 from splitbrain.errors import HistoryError
 
@@ -42,7 +42,7 @@ def is_free(history, operation, path, new):
 
 def grade(history, asked):
     try:
-        return next(judge(history, asked, Budget())).grade
+        return next(check_history(history, asked, Budget())).grade
     except HistoryError:
         return "refused"
 
@@ -61,12 +61,12 @@ def require_no_blind_spot(history, asked):
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_model_finds_every_changed_answer(name):
-    require_no_blind_spot(of_model(name), Asked(named(ARGUMENTS.get(name, name))))
+    require_no_blind_spot(of_model(name), CheckOptions(named(ARGUMENTS.get(name, name))))
 
 
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_a_workload_finds_every_changed_answer(name):
-    require_no_blind_spot(of_workload(name), Asked(workload=workload(name)))
+    require_no_blind_spot(of_workload(name), CheckOptions(workload=workload(name)))
 
 
 @pytest.mark.parametrize("answers", [(1, 1), ("done", "done"), (5, 7), (5, 12), (0, 5)])
@@ -76,4 +76,4 @@ def test_additions_may_answer_a_constant_their_input_or_the_sum(answers):
 
 def test_an_early_read_of_a_converging_counter_may_lack_any_additions():
     history = in_turn([("add", 5, None), ("add", -2, None), ("read", None, -2), ("read", "s1", 3)])
-    assert grade(history, Asked(workload=workload("counter"))) == "valid"
+    assert grade(history, CheckOptions(workload=workload("counter"))) == "valid"

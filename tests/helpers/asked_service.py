@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from typing import Any
 
 from splitbrain import Fault, Invocation, System
-from splitbrain.bench.worlds.actions import Completed, Inject, Invoke, Undo
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.actions import Completed, Inject, Invoke, Undo
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.family import Family
 

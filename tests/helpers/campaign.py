@@ -18,10 +18,10 @@ from math import ceil
 from seed_search import first, seeds_and_workloads
 from stored_plans import ENTRIES, stored
 
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import Executor, until, work_off
-from splitbrain.bench.campaign.running.pool import Pool
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import Executor, until, work_off
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
@@ -88,7 +88,7 @@ def hunt(pool: Executor, tested: str, workload: str, bug: str | None, seeds: Ite
     """Try all the seeds."""
     invariants = {monitor.name for monitor in system(tested).monitors}
     of_nobody = {*invariants, "liveness", "crash"}
-    rows: list[Row] = []
+    rows: list[ResultRow] = []
     jobs = (Job(number=seed, test=made(tested, workload, seed, bug, servers)) for seed in seeds)
     work_off(jobs, pool, rows.append, lambda: True)
     rows.sort(key=lambda row: row.seed)

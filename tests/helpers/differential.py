@@ -28,11 +28,11 @@ from oracles.small import UNLIMITED, Maker, makers
 
 from splitbrain import check
 from splitbrain.checkers.linearizability import judge
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.linearizability.engines import choose, kernel
-from splitbrain.checkers.linearizability.engines.answer import Way
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns, table_columns
-from splitbrain.checkers.linearizability.engines.python import general
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.engines.python import wgl
+from splitbrain.checkers.linearizability.engines.search_result import SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import Model, by_name
@@ -93,8 +93,8 @@ def step_only(name: str, count: int) -> Comparison:
         expected = step_models.is_linearizable(model, operations)
         present = relevant(model, operations)
         mistake = ""
-        for engine in (kernel.search, general.search):
-            for way in (Way.DEPTH, Way.BREADTH):
+        for engine in (kernel.search, wgl.search):
+            for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
                 answer = engine(table_columns(model, present), way=way)
                 order = [present[number].index for number in answer.order]
                 if answer.valid is not expected or (expected and not is_linearization(model, operations, order)):

@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 from compose_project import until
 
-from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.worlds.running.containers.locator import Locator
-from splitbrain.reports.record import RunRecord
+from splitbrain.bench.runtimes.live_cluster.containers.locator import Locator
+from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.systems.external.cluster_client import Status
 from splitbrain.systems.running.clients import client_of, sites_of
 from splitbrain.systems.running.description import cluster_of

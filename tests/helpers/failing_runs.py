@@ -31,5 +31,7 @@ EVERY_SYSTEM = [pytest.param(name, marks=MARKS.get(name, pytest.mark.slow)) for 
 def failing_run(name: str, directory: Path) -> RunResult:
     """The run that finds a bug of the system; if possible one that only clients see."""
     test = finding(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
-    with patch("splitbrain.bench.inquiry.inquiry.SECONDS", inf):  # The story must not depend on the machine's speed.
+    with patch(
+        "splitbrain.bench.diagnosis.trace_rerun.SECONDS", inf
+    ):  # The story must not depend on the machine's speed.
         return run(test, directory, budget=Budget(None), trials=False)

@@ -8,12 +8,12 @@ from importlib import import_module
 from typing import NamedTuple
 
 from splitbrain import Fault, History, Test, Trigger
-from splitbrain.bench.campaign.running.in_process import Here
-from splitbrain.bench.judging.played import Played, Summary
-from splitbrain.bench.worlds.world import Trace, WorldRecord
+from splitbrain.bench.campaign.execution.in_process import Here
+from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation
-from splitbrain.nemesis.fault import Effect, Place
-from splitbrain.reports.record import Crash, Liveness
+from splitbrain.nemesis.fault import Effect, FaultLocation
+from splitbrain.reports.model.record import Crash, Liveness
 from splitbrain.support.units import SECOND
 
 STORE = "compacting_store:system"
@@ -38,11 +38,11 @@ class MadeUpRuns:
     def __init__(self, monkeypatch, server, step=lambda phase: None):
         self.runs = []
         self._server, self._step = server, step
-        monkeypatch.setattr(RUN, "play", self._play)
+        monkeypatch.setattr(RUN, "execute_test", self._play)
         monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: step("story") or (None, None))
         monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _, **__: step("repeat"))
-        monkeypatch.setattr("splitbrain.reports.page.render", lambda *_, **__: step("page") or "a page")
-        monkeypatch.setattr("splitbrain.bench.driving.preparation.require_world", lambda *_, **__: None)
+        monkeypatch.setattr("splitbrain.reports.html.run_page.render", lambda *_, **__: step("page") or "a page")
+        monkeypatch.setattr("splitbrain.bench.runner.preparation.require_world", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.cli.campaign.require_runnable", lambda *_: None)
         monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, early: _InProcess(None, early))
 
@@ -62,16 +62,16 @@ class MadeUpRuns:
             keeper.write(event)
         crash = Crash(node="n1", sentence="n1 ended by itself, with code 1: a crash", time=9 * SECOND)
         liveness = Liveness(promised=False, met=False, sentence="not judged")
-        summary = Summary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * (outcome == "crash"))
-        world = WorldRecord(
+        summary = RunnerSummary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * (outcome == "crash"))
+        world = RuntimeRecord(
             effects=tuple(map(_effect, faults)),
-            trace=Trace(hash=outcome),
+            trace=RuntimeLog(hash=outcome),
             moments=tuple(Trigger(moment="point", node="n1", type=site) for site in SITES),
             file_operations=SITES,
         )
-        played = Played(History.from_events(events), summary, faults, world, interrupted)
+        played = FinishedRun(History.from_events(events), summary, faults, world, interrupted)
         timing = RUN.Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
-        return RUN.Driven(played, events, (), None, timing)
+        return RUN.ExecutedRun(played, events, (), None, timing)
 
 
 class _InProcess(Here, AbstractContextManager):
@@ -98,7 +98,7 @@ def _fault(unit, hit):
 
 def _effect(fault):
     site = getattr(fault.at, "type", None)
-    place = site and Place(server="n1", site=site, operation=site, words=f"before {site}", in_recovery=False)
+    place = site and FaultLocation(server="n1", site=site, operation=site, words=f"before {site}", in_recovery=False)
     start, stop = fault.begins, fault.begins + fault.lasts
     return Effect(
         unit=fault.unit, family=fault.family, started=start, stopped=stop, targets=("n1",), count=1, place=place

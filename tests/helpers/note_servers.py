@@ -4,8 +4,18 @@ from collections.abc import Callable
 from itertools import count
 
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.worlds.actions import Arm, Completed, Discard, Heal, Healed, Inject, Injected, Invoke, Report
-from splitbrain.bench.worlds.world import World
+from splitbrain.bench.runtimes.actions import (
+    Arm,
+    Completed,
+    Discard,
+    Heal,
+    Healed,
+    Inject,
+    Injected,
+    Invoke,
+    RuntimeEvent,
+)
+from splitbrain.bench.runtimes.runtime import Runtime
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -125,9 +135,9 @@ def example(**changes: object) -> Test:
 class Driver:
     """Drives a world as a run does, one operation after the other."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: Runtime) -> None:
         self.world = world
-        self.reports: list[Report] = []
+        self.reports: list[RuntimeEvent] = []
         self._operations = count()
         self._units = count()
 
@@ -189,11 +199,11 @@ class Driver:
         epoch, _, notes = str(self.told("look", server)).partition(":")
         return int(epoch), notes
 
-    def answered(self, number: int) -> Report:
+    def answered(self, number: int) -> RuntimeEvent:
         """Wait for the answer to an operation."""
         return self.until(lambda report: isinstance(report, Completed) and report.operation == number)
 
-    def until(self, wanted: Callable[[Report], bool]) -> Report:
+    def until(self, wanted: Callable[[RuntimeEvent], bool]) -> RuntimeEvent:
         """Let time pass until there is a report that is wanted."""
         limit = self.world.now + PATIENCE
         seen = 0

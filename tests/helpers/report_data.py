@@ -7,8 +7,8 @@ import re
 
 import msgspec
 
-from splitbrain.reports.trace.rows import Row
-from splitbrain.reports.viewer.data import RunData
+from splitbrain.reports.events.rows import Row
+from splitbrain.reports.html.viewer.data import RunData
 
 RUN_DATA = re.compile(r'(?<=<script class="run-data" type="text/plain">)[^<]+')
 

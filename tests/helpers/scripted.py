@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import Any
 
-from splitbrain.bench.worlds.actions import Inject, Invoke, Report
-from splitbrain.bench.worlds.simulated import NetworkProfile, Simulation
+from splitbrain.bench.runtimes.actions import Inject, Invoke, RuntimeEvent
+from splitbrain.bench.runtimes.simulated import NetworkProfile, Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.systems.node import ClientNode, Context, Message, Node
@@ -110,9 +110,9 @@ class World:
     def inject(self, unit: int, family: str, on: str = "s1", **fields: Any) -> None:
         self.sim.perform(Inject(fault(unit, family, on=on, **fields)))
 
-    def run(self, ms: float) -> list[Report]:
+    def run(self, ms: float) -> list[RuntimeEvent]:
         """Let that much time pass; everything that is reported meanwhile."""
-        reports: list[Report] = []
+        reports: list[RuntimeEvent] = []
         until = self.sim.now + round(ms * MS)
         while self.sim.now < until:
             reports += self.sim.advance(until)

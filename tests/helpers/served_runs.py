@@ -8,10 +8,10 @@ from threading import Thread
 import msgspec
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.serving.server import RunServer
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.web.server import RunServer
 
-ROW = Row(number=0, system="raft", workload="kv", faults="swarm", seed=7, grade="invalid", cause="two leaders")
+ROW = ResultRow(number=0, system="raft", workload="kv", faults="swarm", seed=7, grade="invalid", cause="two leaders")
 LINE = msgspec.json.encode(ROW) + b"\n"
 
 

@@ -25,7 +25,7 @@ from seed_search import first
 
 from splitbrain import Fault, RunResult, Test, run
 from splitbrain.nemesis.plan import Plan
-from splitbrain.reports.failure import cause
+from splitbrain.reports.model.failure import cause
 
 FILE = Path(__file__).with_suffix(".json")
 SEEDS = 5000

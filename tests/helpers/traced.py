@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.tracer.isolation import has_random_addresses
-from splitbrain.bench.worlds.tracer.machine import Machine
-from splitbrain.bench.worlds.tracer.relay import Relay
-from splitbrain.bench.worlds.tracer.self_test import best_isolation, obstacle
-from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
+from splitbrain.bench.runtimes.tracer.machine import Machine
+from splitbrain.bench.runtimes.tracer.relay import Relay
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation, obstacle
+from splitbrain.bench.runtimes.tracer.simulation import Simulation
 from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs"

@@ -6,14 +6,14 @@ from unittest.mock import patch
 
 from splitbrain import RunResult, Test, run
 from splitbrain.checkers.checker import Budget
-from splitbrain.reports.trace.schema import CONTEXT, Event, Location, Trace
+from splitbrain.reports.events.schema import CONTEXT, Event, Location, Trace
+from splitbrain.reports.events.values import path_text
 from splitbrain.reports.trace.storage import read_trace
-from splitbrain.reports.trace.values import path_text
 
 
 def traced_run(test: Test, directory: Path, *, trials: bool = False, **options: object) -> RunResult:
     """A kept run whose trace does not depend on the machine's speed."""
-    with patch("splitbrain.bench.inquiry.inquiry.SECONDS", inf):
+    with patch("splitbrain.bench.diagnosis.trace_rerun.SECONDS", inf):
         return run(test, directory, budget=Budget(None), trials=trials, **options)
 
 

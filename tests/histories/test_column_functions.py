@@ -62,13 +62,13 @@ def test_selections_of_rows_are_the_same_in_native_code_and_in_python(monkeypatc
         return (
             column_functions.kinds(small, wide),
             column_functions.rows_with(small, {1}),
-            (rows, column_functions.picked(wide, rows), column_functions.picked(small, rows)),
+            (rows, column_functions.take_rows(wide, rows), column_functions.take_rows(small, rows)),
             column_functions.grouped(wide, 92),
             column_functions.times_rise(call, invoked, end, completed),
         )
 
     with pytest.raises(IndexError):
-        column_functions.picked(array("i", [5]), array("i", [1]))
+        column_functions.take_rows(array("i", [5]), array("i", [1]))
     found = [*map(results, range(100))]
     monkeypatch.setattr(column_functions, "NATIVE", False)
     assert found == [*map(results, range(100))]

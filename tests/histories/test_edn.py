@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from samples.drawn import VALUES
 
 from splitbrain.errors import HistoryError
-from splitbrain.histories.formats.notations.edn import CutOffError, Keyword, Tagged, elements, read, write
+from splitbrain.histories.formats.parsers.edn import CutOffError, Keyword, Tagged, elements, read, write
 from splitbrain.histories.operation import Value
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from splitbrain import History, check
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.formats.notations.times import nanoseconds, span, unit_of
-from splitbrain.histories.formats.notations.variants import without_variants
+from splitbrain.histories.formats.parsers.times import nanoseconds, span, unit_of
+from splitbrain.histories.formats.parsers.variants import without_variants
 from splitbrain.histories.formats.vocabulary import UNITS, known_meaning
 
 

@@ -17,7 +17,7 @@ from splitbrain.bench.definition.hosts import read_hosts
 from splitbrain.errors import HistoryError
 from splitbrain.histories import archives
 from splitbrain.histories.files import LARGEST, read
-from splitbrain.nemesis.handwritten import load_schedule
+from splitbrain.nemesis.schedule_file import load_schedule
 
 TEXT = '{"name": "größe"}\n' * 3
 

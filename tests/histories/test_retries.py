@@ -10,8 +10,8 @@ import pytest
 from splitbrain import Budget, History, HistoryError, check
 from splitbrain.checkers.checker import stages
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.histories.formats.application.apply import apply
-from splitbrain.histories.formats.notations.lines import Source
+from splitbrain.histories.formats.mapping.apply import apply
+from splitbrain.histories.formats.parsers.lines import Source
 from splitbrain.histories.formats.rows.table import Table
 
 FIELDS = "client=client,f=op,value=value,outcome=status,call=start,return=end,retry=client+seq"

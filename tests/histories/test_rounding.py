@@ -8,7 +8,7 @@ import pytest
 from recorders.real_clients import NAMES, TIMES, Done, as_lines, records
 
 import splitbrain
-from splitbrain.histories.formats.notations.times import resolution
+from splitbrain.histories.formats.parsers.times import resolution
 
 EPOCH, MS = 1_767_607_200 * 10**9, 10**6
 

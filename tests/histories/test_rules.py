@@ -15,9 +15,9 @@ from unittest.mock import patch
 import pytest
 
 from splitbrain import HistoryError
+from splitbrain.histories.field_mapping import OWN_MODEL, command_line, parse
 from splitbrain.histories.formats import inference
 from splitbrain.histories.formats.rows.plain import NATIVE
-from splitbrain.histories.reading import OWN_MODEL, command_line, parse
 from splitbrain.histories.store import load_with
 
 EXAMPLES = Path(__file__).with_name("rules")

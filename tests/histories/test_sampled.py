@@ -14,11 +14,11 @@ import splitbrain
 from splitbrain import History, HistoryError
 from splitbrain.histories import general_reader
 from splitbrain.histories._native import NATIVE
-from splitbrain.histories.formats.application.apply import apply
+from splitbrain.histories.field_mapping import NO_OPTIONS, OWN_MODEL, Options, parse
 from splitbrain.histories.formats.detect import detect, records_in
 from splitbrain.histories.formats.inference.infer import infer
-from splitbrain.histories.formats.notations.times import nanoseconds
-from splitbrain.histories.reading import NO_OPTIONS, OWN_MODEL, Options, parse
+from splitbrain.histories.formats.mapping.apply import apply
+from splitbrain.histories.formats.parsers.times import nanoseconds
 
 if not NATIVE:
     pytest.skip("the sampled reader needs native code", allow_module_level=True)
@@ -86,7 +86,7 @@ def small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
         "inference.events.SAMPLE inference.layout.SAMPLE inference.function_field.SAMPLE sampled.selection.SAMPLE": 30,
         "inference.sample.FIRST_OF_KIND sampled.selection.FIRST_OF_KIND": 10,
         "inference.sample.RARE_VALUES sampled.selection.RARE_VALUES sampled.selection._SPARE_VALUES": 4,
-        "sampled.reader.HEAD_RECORDS application.rounding._SAMPLE": 20,
+        "sampled.reader.HEAD_RECORDS mapping.rounding._SAMPLE": 20,
     }
     for names, size in sizes.items():
         for name in names.split():

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from splitbrain.errors import HistoryError
-from splitbrain.histories.formats.application.answers import Answers
+from splitbrain.histories.formats.mapping.responses import Answers
 from splitbrain.histories.general_reader import read
 
 VALUES: tuple[object, ...] = (None, "", "a", "ab", "abcd", "timeout", "nil", "1", 0, 1, -1, True, [], [1])

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from splitbrain import Aim, FaultModel, Tolerance
-from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
 from splitbrain.support.units import SECOND
 
 SITES = [f"create {name} > remove log" for name in "abcdefgh"]
@@ -16,7 +16,7 @@ NAMES = ("n1", "n2", "n3")
 
 def aimer_of(seed, kill=1, **aim):
     model = FaultModel(groups={"servers": Tolerance(kill=kill)}, liveness=None, note="")
-    aimer = Aimer(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
+    aimer = CrashPointSelector(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
     aimer.see({name: SimpleNamespace(up=True, tries=0) for name in NAMES}, dict.fromkeys(NAMES, "servers"))
     return aimer
 

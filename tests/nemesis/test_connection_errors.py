@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from splitbrain import Fault, Test, Unit, UsageError
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition.test import as_data
-from splitbrain.bench.driving.preparation import plan_of, prepare
+from splitbrain.bench.runner.preparation import plan_of, prepare
 from splitbrain.bench.shrinking.rejections import without_rejections
 from splitbrain.bench.shrinking.resets import FREQUENT_RATE, with_frequent_resets
-from splitbrain.nemesis.display import displayed
+from splitbrain.nemesis.display import format_fault_detail
 from splitbrain.nemesis.effects import detail
 
 REJECTING = Fault(unit=0, family="partition", shape="isolate", on="one", at="1s", lasts="1s", reject=True)
@@ -58,7 +58,9 @@ def test_an_impossible_rejection_is_refused(fault: Fault) -> None:
 
 
 def test_reports_name_the_choice() -> None:
-    assert displayed(detail(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a"))))) == "{a} / {b} (rejecting)"
+    assert (
+        format_fault_detail(detail(Unit(fault=REJECTING, grudge=(("a", "b"), ("b", "a"))))) == "{a} / {b} (rejecting)"
+    )
 
 
 def test_shrinking_keeps_only_the_rejections_that_the_failure_needs() -> None:

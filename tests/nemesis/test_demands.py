@@ -7,10 +7,10 @@ from seed_search import failing
 
 import splitbrain as sb
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.shrinking.pinned_test import chosen
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.reports.violation import violation_of
+from splitbrain.reports.model.violation import violation_of
 from splitbrain.systems.primary_backup.view_service import ViewService
 
 SECOND = 10**9

@@ -6,13 +6,13 @@ import pytest
 
 CODE = """
 from random import Random
-from splitbrain.nemesis.cluster import Cluster
-from splitbrain.nemesis.resolve import resolve
-from splitbrain.nemesis.schedule import plan
+from splitbrain.nemesis.injection.cluster_state import ClusterState
+from splitbrain.nemesis.injection.targets import resolve
+from splitbrain.nemesis.planning.schedule import plan
 from splitbrain.systems.system import FaultModel, Tolerance
 groups = {f"s{i}": "servers" for i in range(5)}
 model = FaultModel({"servers": Tolerance(2, 2)}, None, "")
-cluster = Cluster(groups, ("c0", "c1", "c2"), frozenset(groups), frozenset({"s1"}), {"s2": "primary"}, "s3")
+cluster = ClusterState(groups, ("c0", "c1", "c2"), frozenset(groups), frozenset({"s1"}), {"s2": "primary"}, "s3")
 for seed in range(100):
     for fault in plan("swarm", model=model, groups=groups, messages=("Ping",), duration=10**9, random=Random(seed)):
         print(resolve(fault, cluster, model, Random(seed)))

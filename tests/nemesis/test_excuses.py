@@ -2,8 +2,8 @@
 
 import pytest
 
-from splitbrain.nemesis.excuses import excuse_of
 from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection.expected_exits import excuse_of
 from splitbrain.support.units import SECOND
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.nemesis.handwritten import load_schedule
+from splitbrain.nemesis.schedule_file import load_schedule
 
 CUT = {"family": "partition", "shape": "isolate", "on": "primaries", "at": 500_000_000, "lasts": 700_000_000}
 KILL = {"family": "kill", "on": "trigger", "at": {"moment": "role", "type": "primary", "n": 2}, "lasts": 300_000_000}

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.bench.definition import catalogue
 from splitbrain.nemesis.fault import Trigger
-from splitbrain.nemesis.schedule import DISK_MOMENTS, plan
+from splitbrain.nemesis.planning.schedule import DISK_MOMENTS, plan
 from splitbrain.support.units import SECOND
 
 MODEL = catalogue.system("maelstrom_restarts").fault_model

@@ -1,7 +1,7 @@
 """Paxos gets a last partition, which changes no other fault of its plan."""
 
 from splitbrain import Test
-from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of
 
 
 def test_it_comes_after_the_drawn_faults():

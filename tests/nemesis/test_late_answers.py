@@ -10,13 +10,13 @@ from seed_search import first, seeds
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.preparation import plan_of, prepare
+from splitbrain.bench.runner.preparation import plan_of, prepare
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.cluster import Cluster
 from splitbrain.nemesis.fault import Fault
-from splitbrain.nemesis.handwritten import require_sense
-from splitbrain.nemesis.resolve import resolve
-from splitbrain.nemesis.schedule import plan
+from splitbrain.nemesis.injection.cluster_state import ClusterState
+from splitbrain.nemesis.injection.targets import resolve
+from splitbrain.nemesis.planning.schedule import plan
+from splitbrain.nemesis.schedule_file import require_sense
 from splitbrain.systems.raft.bugs import PLANTED
 from splitbrain.systems.raft.forwarding import Forwarder
 
@@ -30,7 +30,7 @@ GROUPS = dict.fromkeys("abcd", "server")
 )
 def test_links_by_role(on: str, links: str) -> None:
     roles = {"a": "leader", "b": "leader"}
-    cluster = Cluster(GROUPS, ("c0",), frozenset(GROUPS), roles=roles, leaders=("a", "b"), hit={0: ("b", "c")})
+    cluster = ClusterState(GROUPS, ("c0",), frozenset(GROUPS), roles=roles, leaders=("a", "b"), hit={0: ("b", "c")})
     for seed in range(10):
         unit = resolve(Fault(unit=1, family="partition", at=0, lasts=1, on=on), cluster, MODEL, Random(seed))
         assert " ".join(map("".join, unit.grudge)) == links

@@ -4,7 +4,7 @@ from itertools import pairwise
 from typing import Any
 
 from splitbrain import Database, Group, Plan, Test, Tolerance, external
-from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.support.units import SECOND
 
 SEEDS = range(0, 400, 5)

@@ -6,7 +6,7 @@ import pytest
 from clusters.cluster import MS, Cluster
 
 from splitbrain import Context, Message, Node, Test
-from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of
 from splitbrain.systems.raft import system
 
 

@@ -5,16 +5,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.nemesis.cluster import Cluster
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.injection.cluster_state import ClusterState
+from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.resolve import resolve
 from splitbrain.systems.system import FaultModel, Tolerance
 
 SERVERS = ("s1", "s2", "s3", "s4", "s5")
 GROUPS = {**dict.fromkeys(SERVERS, "servers"), "vs": "view"}
-CLUSTER = Cluster(groups=GROUPS, clients=("c0", "c1"), up=frozenset(GROUPS), roles={"s2": "primary", "s3": "backup"})
+CLUSTER = ClusterState(
+    groups=GROUPS, clients=("c0", "c1"), up=frozenset(GROUPS), roles={"s2": "primary", "s3": "backup"}
+)
 SELECTORS = ["one", "minority", "majority", "primaries", "all", "trigger", "s1,s3"]
 SEEDS = st.integers(0, 2**32)
 
@@ -27,11 +29,11 @@ def fault(family: str, on: str = "one", shape: str = "") -> Fault:
     return Fault(unit=0, family=family, at=0, lasts=1, on=on, shape=shape, rate=0.1)  # type: ignore[arg-type]
 
 
-def run(wanted: Fault, cluster: Cluster = CLUSTER, tolerates: FaultModel | None = None, seed: int = 0) -> Unit:
+def run(wanted: Fault, cluster: ClusterState = CLUSTER, tolerates: FaultModel | None = None, seed: int = 0) -> Unit:
     return resolve(wanted, cluster, tolerates or model(), random.Random(seed))
 
 
-def beyond(wanted: Fault, cluster: Cluster = CLUSTER) -> Unit:
+def beyond(wanted: Fault, cluster: ClusterState = CLUSTER) -> Unit:
     return resolve(wanted, cluster, model(), random.Random(0), beyond_tolerance=True)
 
 
@@ -208,7 +210,7 @@ def test_only_one_of_at_least_three_servers_is_damaged_in_a_run() -> None:
 
     def damaged(names: str, before: str = "", down: str = "") -> tuple[str, ...]:
         groups = dict.fromkeys(names, "server")
-        servers = Cluster(groups=groups, clients=(), up=frozenset(names) - {down}, lost=frozenset(before))
+        servers = ClusterState(groups=groups, clients=(), up=frozenset(names) - {down}, lost=frozenset(before))
         return resolve(
             Fault(unit=0, family="corruption", at=0, lasts=1, on="all"), servers, model, random.Random(1)
         ).nodes

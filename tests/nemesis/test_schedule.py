@@ -8,15 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.cluster import Cluster
-from splitbrain.nemesis.draws import log_uniform
 from splitbrain.nemesis.effects import begin, inert
 from splitbrain.nemesis.family import BY_NAME, CLASSIC, FAMILIES
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
-from splitbrain.nemesis.handwritten import AMOUNTS
+from splitbrain.nemesis.injection.cluster_state import ClusterState
+from splitbrain.nemesis.injection.targets import resolve
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.resolve import resolve
-from splitbrain.nemesis.schedule import LONGER, OVERTIME, SECTION, plan
+from splitbrain.nemesis.planning.schedule import LONGER, OVERTIME, SECTION, plan
+from splitbrain.nemesis.sampling import log_uniform
+from splitbrain.nemesis.schedule_file import AMOUNTS
 from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
@@ -209,7 +209,7 @@ def test_what_is_tolerated_depends_on_how_many_servers_there_are() -> None:
         (tolerance,) = model.among(groups).groups.values()
         limits = [limit(family, tolerance) for family in ("kill", "pause", "crash")]
         assert limits == [size, max(1, crashes), crashes]
-        cluster = Cluster(groups=groups, clients=("c0",), up=frozenset(groups))
+        cluster = ClusterState(groups=groups, clients=("c0",), up=frozenset(groups))
         fault = Fault(unit=0, family="crash", at=0, lasts=1, on="all")
         unit = resolve(fault, cluster, model.among(groups), random.Random(0))
         assert (len(unit.nodes), unit.fault.family) == (crashes or size, "crash" if crashes else "kill")
@@ -287,7 +287,7 @@ TRAFFIC = {
     **{(server, "vs"): 100 * MILLISECOND for server in ("s1", "s2", "s3")},
     ("s1", "s2"): 10 * MILLISECOND,
 }
-CLUSTER = Cluster(
+CLUSTER = ClusterState(
     groups=GROUPS,
     clients=tuple(f"c{i}" for i in range(5)),
     up=frozenset(GROUPS),

@@ -1,8 +1,8 @@
 """A further kind of site needs only its row."""
 
 from splitbrain import Aim
-from splitbrain.nemesis.aiming.file_sites import Sites
-from splitbrain.nemesis.aiming.site_kinds import KINDS, SiteKind, family_at, kind_of
+from splitbrain.nemesis.injection.file_points import Sites
+from splitbrain.nemesis.injection.point_kinds import KINDS, SiteKind, family_at, kind_of
 
 
 def test_a_site_gets_the_fault_of_its_kind_if_the_aim_wants_that_kind(monkeypatch):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from splitbrain.nemesis.aiming.file_sites import FileStep, Sites, is_at_sync, rank, without_numbers
+from splitbrain.nemesis.injection.file_points import FileStep, Sites, is_at_sync, rank, without_numbers
 from splitbrain.support.units import MILLISECOND, SECOND
 
 

@@ -13,9 +13,9 @@ from traced import needs_tracer, require
 import splitbrain
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.definition.test import run_id
-from splitbrain.bench.directories.directory import read_recorded
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.driving.replay_command import command
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.replay_command import command
+from splitbrain.bench.storage.run_directory import read_recorded
 
 HERE = Path(__file__).parent
 HASHES = json.loads((HERE / "event_hashes.json").read_text())

@@ -10,13 +10,13 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.transactions import anomalies
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.histories.transactions.problems import NAMES
-from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS, about
+from splitbrain.reports.counterexample.glossary import MEANINGS, OF_TRANSACTIONS, about
 
 ROOT = Path(__file__).parents[2]
 
 
 def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
-    engines = ROOT / "checkers" / "linearizability" / "engines" / "specialists"
+    engines = ROOT / "checkers" / "linearizability" / "engines" / "specialized"
     source = "".join(path.read_text() for path in engines.glob("*.py"))
     names = set(re.findall(r'Conflict\(\s*"([^"]+)"', source)) | set(re.findall(r'\bname = "([^"]+)"', source))
     models = "".join(path.read_text() for path in (ROOT / "checkers" / "models").glob("*.py"))

@@ -11,21 +11,21 @@ import pytest
 from samples.handmade import MS, Step, build, judge, record
 
 from splitbrain import Test, run
-from splitbrain.bench.inquiry.servers import servers_of
+from splitbrain.bench.diagnosis.servers import servers_of
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.charts import Charts, Plot, charts
-from splitbrain.reports.colours import FAULT, OUTCOMES
-from splitbrain.reports.faults import spans
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.page import render
-from splitbrain.reports.record import Crash, Liveness
-from splitbrain.reports.server_record import RoleSpan, ServerRecord
-from splitbrain.reports.timeline import Axis
-from splitbrain.reports.times import TimeFormat
-from splitbrain.reports.viewer.fault_rows import fault_rows
+from splitbrain.reports.formatting.fault_spans import spans
+from splitbrain.reports.formatting.times import TimeFormat
+from splitbrain.reports.html.charts import Charts, Plot, charts
+from splitbrain.reports.html.colours import FAULT, OUTCOMES
+from splitbrain.reports.html.run_page import render
+from splitbrain.reports.html.timeline import Axis
+from splitbrain.reports.html.viewer.fault_rows import fault_rows
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import Crash, Liveness
+from splitbrain.reports.model.server_record import RoleSpan, ServerRecord
 
 UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 STALE: list[Step] = [
@@ -37,7 +37,7 @@ STALE: list[Step] = [
 
 def laid_out(history: History, last: int = 1000, servers: ServerRecord | None = None, **changed: object) -> Charts:
     """The plots from 0 to `last` milliseconds. With 1000, an x is a millisecond."""
-    return charts(JudgedRun(record(**changed), history, [], servers), Axis(0, last * MS, 0))
+    return charts(CheckedRun(record(**changed), history, [], servers), Axis(0, last * MS, 0))
 
 
 def random_history(operations: int, last: int) -> History:
@@ -166,7 +166,7 @@ def test_a_leader_ends_with_its_kill_even_if_that_was_noticed_later() -> None:
 
 def test_a_wrong_answer_is_marked() -> None:
     history = build(STALE)
-    shown = charts(JudgedRun(record(), history, [judge(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0))
+    shown = charts(CheckedRun(record(), history, [judge(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0))
     writes, reads = (kind.latency for kind in shown.kinds)
     assert shown.violation == (410, "violation at 0.410 s")
     assert (writes.ring, reads.ring) == (None, (400, y_of(reads, 10 * MS)))

@@ -1,7 +1,7 @@
 """One name for each client."""
 
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.clients import client_names, renamed
+from splitbrain.reports.formatting.clients import client_names, renamed
 
 
 def names(*pairs: tuple[int, str]) -> list[str]:

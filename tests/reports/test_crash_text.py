@@ -1,9 +1,9 @@
 import pytest
 
-from splitbrain.reports.crash_text import with_fatal_line
-from splitbrain.reports.legacy import released_wording
-from splitbrain.reports.summary import violation_lines
-from splitbrain.reports.violation import Violation
+from splitbrain.reports.formatting.crash_text import with_fatal_line
+from splitbrain.reports.model.legacy import released_wording
+from splitbrain.reports.model.violation import Violation
+from splitbrain.reports.terminal.verbose import violation_lines
 
 ENDING = "n1 exited unexpectedly, with code 1: "
 

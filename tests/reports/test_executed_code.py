@@ -10,12 +10,12 @@ from msgspec.json import encode
 from msgspec.structs import replace
 from samples.handmade import MS, build, judge, record
 
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.events.schema import Event, Trace
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.trace.external.code.functions import TOP_LEVEL, FunctionIndex
-from splitbrain.reports.trace.external.observed import Observed
+from splitbrain.reports.trace.external.observed import ExternalTimeline
 from splitbrain.reports.trace.from_programs import trace_of_programs
-from splitbrain.reports.trace.schema import Event, Trace
 from splitbrain.reports.traffic.execution import Execution, Line, SourceFile, Step
 from splitbrain.reports.traffic.observations import FileCall, Traffic
 from splitbrain.reports.traffic.transfer import Transfer
@@ -33,11 +33,11 @@ def trace_of(transfers: Sequence[Transfer], steps: Sequence[Step] = (), calls: S
     history = build([(0, "write", 1, None, "ok", 1, 5), (0, "read", None, None, "ok", 49, 50)])
     history = history.with_operations(replace(each, node="c0", key="x") for each in history.operations)
     servers = ServerRecord(names=("n1", "n2", "n3"), asked={0: "n1", 1: "n2"}, roles=(), logs=())
-    run = JudgedRun(record(findings=(), ended_at=60 * MS), history, [judge(history, "stale read", [0, 1])], servers)
+    run = CheckedRun(record(findings=(), ended_at=60 * MS), history, [judge(history, "stale read", [0, 1])], servers)
     write = transfer(9, "c0", "n1", 1, b"set x 1"), transfer(9, "n1", "c0", 5, b"ok")
     traffic = Traffic(sorted((*write, *transfers), key=lambda each: each.arrived), (), calls)
     return trace_of_programs(
-        Observed(run, (), traffic, execution=Execution({"n2": steps})), {}, is_application=False
+        ExternalTimeline(run, (), traffic, execution=Execution({"n2": steps})), {}, is_application=False
     ).trace
 
 

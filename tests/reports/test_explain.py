@@ -8,7 +8,7 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.explain import explain, explanations
+from splitbrain.reports.counterexample.explain import explain, explanations
 
 
 def headline(steps: list[Step], anomaly: str, indexes: list[int] | None = None) -> str:

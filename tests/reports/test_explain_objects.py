@@ -7,7 +7,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import by_name
 from splitbrain.histories.operation import Outcome, Value
-from splitbrain.reports.explain import explain
+from splitbrain.reports.counterexample.explain import explain
 
 Step = tuple[str, Value, Value]
 

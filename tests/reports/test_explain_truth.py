@@ -13,7 +13,7 @@ from samples.handmade import Step, build, judge
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.explain import explain
+from splitbrain.reports.counterexample.explain import explain
 
 ANOMALIES = (
     "stale read",

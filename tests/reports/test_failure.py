@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from splitbrain.reports.failure import Failure, inner_failures
-from splitbrain.reports.origin import Origin
-from splitbrain.reports.record import Crash, Finding
+from splitbrain.reports.model.failure import Failure, inner_failures
+from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.record import Crash, Finding
 
 KEY_ERROR = Origin("crash", error="KeyError", file="store.py", function="Server.load", line=4, statement="log[index]")
 

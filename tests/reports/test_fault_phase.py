@@ -3,7 +3,7 @@
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.fault_phase import PARTS, in_force, over, served
+from splitbrain.reports.metrics.fault_phase import PARTS, in_force, over, served
 
 
 def effect(started: int | None, stopped: int | None, family: str = "kill") -> Effect:

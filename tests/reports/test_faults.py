@@ -7,9 +7,9 @@ from samples.handmade import MS
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports import faults
-from splitbrain.reports.faults import active, in_words, spans
-from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.formatting import fault_spans
+from splitbrain.reports.formatting.fault_spans import active, in_words, spans
+from splitbrain.reports.formatting.times import TimeFormat
 
 
 def event(what: str, time: int, unit: int | None = None, fault: str | None = None) -> NemesisEvent:
@@ -40,13 +40,13 @@ def test_heal_ends_what_is_active_and_nothing_else() -> None:
 def test_a_stop_is_compared_only_with_what_is_active(monkeypatch: pytest.MonkeyPatch) -> None:
     """A long run has tens of thousands of faults."""
     compared = Counter[int]()
-    ends = faults._ends
+    ends = fault_spans._ends
 
     def counting(start: NemesisEvent, stop: NemesisEvent) -> bool:
         compared[stop.time] += 1
         return ends(start, stop)
 
-    monkeypatch.setattr(faults, "_ends", counting)
+    monkeypatch.setattr(fault_spans, "_ends", counting)
     number = 50
     found = spans(event(what, time, time, "kill") for time in range(number) for what in ("start", "stop"))
     assert [span.stop for span in found] == [time * MS for time in range(number)]

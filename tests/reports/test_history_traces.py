@@ -11,15 +11,15 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.page import render
-from splitbrain.reports.server_record import Entry, RoleSpan, ServerRecord
-from splitbrain.reports.tested import Tested
+from splitbrain.reports.events.schema import Trace
+from splitbrain.reports.html.run_page import render
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.server_record import Entry, RoleSpan, ServerRecord
 from splitbrain.reports.trace.external.faults import injected_faults
-from splitbrain.reports.trace.external.observed import Observed
+from splitbrain.reports.trace.external.observed import ExternalTimeline
 from splitbrain.reports.trace.from_history import trace_of_history
 from splitbrain.reports.trace.from_programs import trace_of_programs
-from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.traffic.contacts import Contacts
 from splitbrain.reports.traffic.transfer import Transfer
 
@@ -27,7 +27,7 @@ UNSERVED = {"promised": True, "met": False, "sentence": "", "since": 10 * MS}
 
 
 def traced(history: History, verdicts: list[Verdict], servers: ServerRecord | None, **recorded: object) -> Trace:
-    return trace_of_history(JudgedRun(record(findings=(), ended_at=9000 * MS, **recorded), history, verdicts, servers))
+    return trace_of_history(CheckedRun(record(findings=(), ended_at=9000 * MS, **recorded), history, verdicts, servers))
 
 
 def outline(trace: Trace) -> list[tuple[int, str]]:
@@ -162,7 +162,7 @@ def test_the_page_shows_a_paused_leader() -> None:
 
 def test_the_heading_of_a_valid_run_is_its_summary() -> None:
     notes = ("errors: 182 × " + "long " * 50,)
-    passed = record(grade="valid", summary="3 operations linearizable", notes=notes, tested=Tested(), findings=())
+    passed = record(grade="valid", summary="3 operations linearizable", notes=notes, tested=RunCounts(), findings=())
     page = render(passed, build(STALE[:2]), [])
     assert "<h1>3 operations linearizable</h1>" in page
     assert "No faults; errors: 182 × long" in page
@@ -172,7 +172,7 @@ def test_the_read_whose_thread_stood_is_shown_although_no_evidence_has_it() -> N
     writes = [(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "ok", 20, 21)]
     reads = [(1, "read", None, 1, "ok", 10, 41), (0, "read", None, 1, "ok", 50, 51)]
     history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
-    run = JudgedRun(record(findings=()), history, [judge(history, "stale read", [0, 2, 3])])
+    run = CheckedRun(record(findings=()), history, [judge(history, "stale read", [0, 2, 3])])
     faults = injected_faults(history, [Effect(unit=0, family="stall")], blamed=[0])
-    trace = trace_of_programs(Observed(run, faults), {}, is_application=False).trace
+    trace = trace_of_programs(ExternalTimeline(run, faults), {}, is_application=False).trace
     assert [each.operation for each in trace.key_events] == [0, 0, 1, None, 2, 2, None, 1, 3, 3]

@@ -8,12 +8,12 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.findings import about
 from splitbrain.checkers.linearizability.checker import linearizable
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.events.schema import ESSENTIAL, IMPORTANT, Call, Change, Event, Message, Node, Trace
+from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.trace.focus import Focus
 from splitbrain.reports.trace.from_history import trace_of_history
 from splitbrain.reports.trace.index import Index
 from splitbrain.reports.trace.key_events import with_key_events
-from splitbrain.reports.trace.schema import ESSENTIAL, IMPORTANT, Call, Change, Event, Message, Node, Trace
 
 CHANGES = (Change(("memory", ".sequence"), "set", after=2),)
 
@@ -56,7 +56,7 @@ def test_a_custom_operation_shows_its_null_result():
     history = build(
         [(0, "offer", 1, None, "ok", 0, 1), (0, "top", None, 1, "ok", 2, 3), (0, "top", None, None, "ok", 4, 5)]
     )
-    trace = trace_of_history(JudgedRun(record(findings=()), history, [judge(history, "not linearizable", [0, 1, 2])]))
+    trace = trace_of_history(CheckedRun(record(findings=()), history, [judge(history, "not linearizable", [0, 1, 2])]))
     assert [each.text.split(": ")[-1] for each in trace.key_events if each.kind == "complete"] == ["ok", "1", "null"]
 
 
@@ -65,7 +65,7 @@ def test_an_external_trace_has_an_expected_write_that_is_still_pending():
         [(0, "write", 1, None, "ok", 0, 1), (1, "write", 2, None, "ok", 2, 9), (0, "read", None, None, "ok", 4, 5)]
     )
     verdict = linearizable("register").check(history, Budget(seconds=None))
-    trace = trace_of_history(JudgedRun(record(findings=()), history, [verdict]))
+    trace = trace_of_history(CheckedRun(record(findings=()), history, [verdict]))
     essential = [(each.kind, each.operation) for each in trace.key_events if each.key.rank == ESSENTIAL]
     assert essential == [("complete", 0), ("invoke", 1), ("complete", 2)]
 
@@ -74,4 +74,4 @@ def test_a_checkers_reason_is_not_cut_at_a_semicolon():
     history = build([(0, "read", None, 1, "ok", 0, 1)])
     reason = "the order is correct; the total is not"
     verdict = Verdict("totals", Validity.INVALID, reason, details=about("wrong total", history.operations[0]))
-    assert reason in JudgedRun(record(findings=()), history, [verdict]).violation.sentence
+    assert reason in CheckedRun(record(findings=()), history, [verdict]).violation.sentence

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from splitbrain import Fault
-from splitbrain.nemesis.request_kinds import Passing, RequestKinds
+from splitbrain.nemesis.injection.request_kinds import InFlightMessage, RequestKinds
 from splitbrain.reports.traffic.conflicts import has_changed
 from splitbrain.reports.traffic.exchanges import Exchange
 from splitbrain.reports.traffic.kinds import KindReader
@@ -26,8 +26,8 @@ def test_kinds_have_no_values_and_a_commit_is_named_after_its_write() -> None:
 def test_a_poll_does_not_crowd_out_a_rare_request() -> None:
     kinds, link, random = RequestKinds(), ("api1", "db1"), Random(1)
     for name in ["poll"] * 1000 + ["pay"] * 3:
-        kinds.see(Passing(name), link)
-    kinds.see(Passing("spared"), ("api1", "bank1"))
+        kinds.see(InFlightMessage(name), link)
+    kinds.see(InFlightMessage("spared"), ("api1", "bank1"))
     chosen = [kinds.choose(Fault(family="requests.loss", at=0, lasts="1s"), [link], random) for _ in range(2000)]
     assert {*chosen} == {"poll", "pay"}
     assert 990 < chosen.count("pay") < 1010

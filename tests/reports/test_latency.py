@@ -3,7 +3,7 @@
 import pytest
 from samples.handmade import MS, Step, build
 
-from splitbrain.reports.latency import Intervals, counts, quantile, quantiles, rates
+from splitbrain.reports.metrics.latency import Intervals, counts, quantile, quantiles, rates
 
 STEPS: list[Step] = [
     (0, "write", 1, None, "ok", 0, 10),

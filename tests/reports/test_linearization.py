@@ -12,9 +12,9 @@ from splitbrain import Budget, History, Model, linearizable
 from splitbrain.bench.cli import main
 from splitbrain.checkers.models.catalogue import MODELS
 from splitbrain.histories.store import save
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.linearization import linearization_of
-from splitbrain.reports.timeline import Axis, timeline
+from splitbrain.reports.html.linearization import linearization_of
+from splitbrain.reports.html.timeline import Axis, timeline
+from splitbrain.reports.model.checked_run import CheckedRun
 
 WRITE = (0, "write", 1, None, "ok", 0, 1)
 TICKETS = Model("tickets", {"next"}, 0, lambda state, _: ((state + 1, state + 1),))
@@ -22,7 +22,7 @@ TICKETS = Model("tickets", {"next"}, 0, lambda state, _: ((state + 1, state + 1)
 
 def found(history, model):
     checker = linearizable(model)
-    return linearization_of(JudgedRun(record(), history, [checker.check(history, Budget())]), [checker])
+    return linearization_of(CheckedRun(record(), history, [checker.check(history, Budget())]), [checker])
 
 
 @pytest.mark.parametrize(

@@ -10,14 +10,14 @@ from traces import selected
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.record import Liveness, RunRecord
-from splitbrain.reports.suspects import one_key_of
+from splitbrain.reports.events.schema import IMPORTANT, RELEVANT, Trace
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import Liveness, RunRecord
+from splitbrain.reports.model.suspects import one_key_of
 from splitbrain.reports.trace.focus import focus_of
 from splitbrain.reports.trace.from_messages import trace_of_messages
 from splitbrain.reports.trace.index import Index
 from splitbrain.reports.trace.key_events import with_key_events
-from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT, Trace
 
 Message = dict[str, Any]
 
@@ -67,7 +67,7 @@ class Wire:
             liveness=Liveness(promised=False, met=False, sentence=""),
             event_log="",
         )
-        run = JudgedRun(record, history, [judge(history, "stale read", [0, 1])])
+        run = CheckedRun(record, history, [judge(history, "stale read", [0, 1])])
         return with_key_events(Index(trace_of_messages(self.messages, run, keys)), focus_of(run))
 
 

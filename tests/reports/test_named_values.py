@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Operation
-from splitbrain.reports.named_values import named_by
+from splitbrain.reports.formatting.named_values import named_by
 
 ORDERS = [Operation(process=0, f="order", key="shop", input=number, call=number, index=number) for number in range(30)]
 

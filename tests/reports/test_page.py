@@ -12,9 +12,9 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.page import render, render_check
-from splitbrain.reports.server_record import LogLine, RoleSpan, ServerRecord
-from splitbrain.reports.words import label
+from splitbrain.reports.formatting.text import label
+from splitbrain.reports.html.run_page import render, render_check
+from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 
 STEPS: list[Step] = [
     (0, "write", 4, None, "ok", 0, 10),

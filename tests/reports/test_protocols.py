@@ -15,9 +15,9 @@ import pytest
 
 from splitbrain.reports.traffic.accesses import accesses_of
 from splitbrain.reports.traffic.exchanges import Exchange, exchanges_of
+from splitbrain.reports.traffic.formatting import reply_text, request_text
 from splitbrain.reports.traffic.observations import Traffic
 from splitbrain.reports.traffic.transfer import Transfer
-from splitbrain.reports.traffic.wording import reply_text, request_text
 
 Piece = tuple[int, bool, bytes]
 """Its connection, whether the client has sent it, and its bytes."""

@@ -13,11 +13,11 @@ from traced import needs_tracer
 
 from splitbrain import run
 from splitbrain.bench.cli import main
-from splitbrain.bench.directories.stored_run import read_run
-from splitbrain.reports.origin import Origin
-from splitbrain.reports.record import Crash, Finding, Liveness
-from splitbrain.reports.trace.schema import Event, Message
-from splitbrain.reports.viewer.redaction import redacted, without_solution
+from splitbrain.bench.storage.stored_run import read_run
+from splitbrain.reports.events.schema import Event, Message
+from splitbrain.reports.html.viewer.redaction import redacted, without_solution
+from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.record import Crash, Finding, Liveness
 
 MARKER = "canary"
 ORIGIN = Origin("crash", MARKER, "KeyError", f"/{MARKER}/kv.py", "load", 3, MARKER)

@@ -3,7 +3,7 @@
 from samples.handmade import Step, build, judge, record
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.summary import paint, summary
+from splitbrain.reports.terminal.verbose import paint, summary
 
 STEPS: list[Step] = [
     (0, "write", 4, None, "ok", 0, 10),

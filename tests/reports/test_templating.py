@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.reports import templating
+from splitbrain.reports.html import templating
 
 
 @pytest.fixture

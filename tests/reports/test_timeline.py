@@ -4,11 +4,11 @@ import re
 
 from samples.handmade import MS, Step, build, judge, record
 
-from splitbrain.reports.clients import client_names
-from splitbrain.reports.faults import Span
-from splitbrain.reports.page import render
-from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
-from splitbrain.reports.timeline import Axis, timeline
+from splitbrain.reports.formatting.clients import client_names
+from splitbrain.reports.formatting.fault_spans import Span
+from splitbrain.reports.html.run_page import render
+from splitbrain.reports.html.timeline import Axis, timeline
+from splitbrain.reports.model.server_record import RoleSpan, ServerRecord, role_spans
 
 
 def test_operations_leaders_and_faults_stand_at_their_times() -> None:

@@ -3,12 +3,12 @@
 import pytest
 from msgspec import UNSET, Struct, json
 
-from splitbrain.bench.worlds.simulated.changes import changed, frozen
+from splitbrain.bench.runtimes.simulated.changes import changed, frozen
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.events.rows import Row, change_text, row_of
+from splitbrain.reports.events.schema import Change, Event, Message
+from splitbrain.reports.events.values import encode, segment, text
 from splitbrain.reports.trace.fault_fields import faults_field
-from splitbrain.reports.trace.rows import Row, change_text, row_of
-from splitbrain.reports.trace.schema import Change, Event, Message
-from splitbrain.reports.trace.values import encode, segment, text
 
 SAME = list(range(100))
 

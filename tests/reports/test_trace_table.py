@@ -5,38 +5,40 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from splitbrain.reports.story import Sentence, Story
-from splitbrain.reports.trace.conditions import conditions_of
-from splitbrain.reports.trace.schema import (
+from splitbrain.reports.events.conditions import conditions_of
+from splitbrain.reports.events.schema import (
     ESSENTIAL,
     RELEVANT,
     Call,
     Change,
     Event,
     Function,
-    Key,
+    KeyEventReason,
     Message,
     Node,
     Send,
     Trace,
     Window,
 )
-from splitbrain.reports.trace.story import story_of
-from splitbrain.reports.trace.table import story_text
+from splitbrain.reports.model.trace_summary import KeyEventRow, TraceSummary
+from splitbrain.reports.terminal.event_table import story_text
+from splitbrain.reports.trace.summarize import summarize_trace
 
 NOW = 5_000_000
 STORED = Change(("disk", ".vote"), "set", after=1)
 
 
 def event(kind, node="s1", **fields):
-    return Event(id=0, time=NOW, kind=kind, node=node, **{"key": Key("test", ESSENTIAL), **fields})
+    return Event(id=0, time=NOW, kind=kind, node=node, **{"key": KeyEventReason("test", ESSENTIAL), **fields})
 
 
 def story(*events):
     nodes = Node("c0", "client"), Node("s1", "server"), Node("s2", "server")
     numbered = tuple(replace(each, id=id) for id, each in enumerate(events))
     window = Window(0, len(events), {"s1": {"memory": {}, "disk": {}}})
-    return story_of(Trace(format=1, nodes=nodes, events=numbered, total=len(events), keys=("x",), windows=(window,)))
+    return summarize_trace(
+        Trace(format=1, nodes=nodes, events=numbered, total=len(events), keys=("x",), windows=(window,))
+    )
 
 
 def cells(*events):
@@ -80,7 +82,7 @@ def test_simultaneous_rows_are_merged_with_their_common_fields():
 
 def test_essential_rows_are_never_omitted_and_minor_rows_need_verbose_output():
     timers = [event("timer", text=f"t{number}") for number in range(16)]
-    table = story(*timers, event("timer", key=Key("test", RELEVANT)))
+    table = story(*timers, event("timer", key=KeyEventReason("test", RELEVANT)))
     assert (len(table.main_rows), len(table.rows)) == (16, 17)
 
 
@@ -102,8 +104,8 @@ def test_a_row_fits_its_width_and_cannot_steer_a_terminal(data, value, width):
 
 
 def test_the_table_of_an_earlier_release_keeps_the_failure_and_the_best_ranks():
-    steps = [Sentence(time=rank, node="s1", text="", rank=rank, is_failure=rank == 19) for rank in range(20)]
-    assert [row.time for row in Story(sentences=tuple(steps)).main_rows] == [*range(13), 19]
+    steps = [KeyEventRow(time=rank, node="s1", text="", rank=rank, is_failure=rank == 19) for rank in range(20)]
+    assert [row.time for row in TraceSummary(sentences=tuple(steps)).main_rows] == [*range(13), 19]
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ from samples.handmade import MS, build
 
 from splitbrain.reports.traffic.observations import FileCall, Traffic
 from splitbrain.reports.traffic.payloads import as_integers, shown
-from splitbrain.reports.traffic.trails import Follower
 from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.reports.traffic.value_flow import Follower
 
 
 def sent(src: str, dst: str, time: int, data: bytes, takes: int = 0) -> Transfer:

@@ -10,7 +10,7 @@ from report_data import runs_in
 
 import splitbrain
 from splitbrain.bench.cli.main import run
-from splitbrain.reports.explain import MOST_ROWS, explanations
+from splitbrain.reports.counterexample.explain import MOST_ROWS, explanations
 
 
 @pytest.fixture

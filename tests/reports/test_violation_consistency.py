@@ -4,10 +4,10 @@ from msgspec.structs import replace
 from samples.handmade import Step, build, record
 
 from splitbrain import check
-from splitbrain.reports.digest import shrinking_line
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.record import Size
-from splitbrain.reports.violation import Violation
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.record import Size
+from splitbrain.reports.model.violation import Violation
+from splitbrain.reports.terminal.brief import shrinking_line
 
 MISSED_WRITES: list[Step] = [
     *((0, "write", value, None, "ok", 10 * value, 10 * value + 5) for value in (1, 2, 3, 4)),
@@ -17,7 +17,7 @@ MISSED_WRITES: list[Step] = [
 
 def violation_in(steps: list[Step]) -> Violation:
     history = build(steps)
-    violation = JudgedRun(record(grade="invalid"), history, [check(history, "register")]).violation
+    violation = CheckedRun(record(grade="invalid"), history, [check(history, "register")]).violation
     assert violation is not None
     return violation
 

@@ -5,18 +5,18 @@ import json
 import pytest
 
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.times import TimeFormat
-from splitbrain.reports.words import (
-    answer,
+from splitbrain.reports.formatting.text import (
     duration,
+    format_key,
+    format_response,
+    format_value,
     label,
-    name,
     noun,
-    plain,
     printable_json,
     request,
-    show,
+    sanitize_text,
 )
+from splitbrain.reports.formatting.times import TimeFormat
 
 
 def test_a_transfer_says_from_where_to_where() -> None:
@@ -41,18 +41,18 @@ def operation(f: str, given: Value, output: Value = None, outcome: Outcome = "ok
     ],
 )
 def test_values_are_shown_as_json_with_every_digit(value: Value, text: str) -> None:
-    assert show(value) == text
+    assert format_value(value) == text
 
 
 @pytest.mark.parametrize("hostile", ["\x1b[2J", "a\u202eb", "\u2028", "\x9b31m", "\ud800", "\x00"])
 def test_what_is_not_printable_is_escaped(hostile: str) -> None:
-    for text in (show(hostile), plain(hostile), name(hostile)):
+    for text in (format_value(hostile), sanitize_text(hostile), format_key(hostile)):
         assert text.isprintable()
         assert text.encode()
 
 
 def test_long_values_keep_their_beginning_end_and_length() -> None:
-    text = show("a" * 500 + "z" * 500, 30)
+    text = format_value("a" * 500 + "z" * 500, 30)
     assert text.startswith('"aaa')
     assert 'zzz"' in text
     assert text.endswith("(1,002 characters)")
@@ -95,15 +95,15 @@ def test_operations_in_words() -> None:
         "compare-and-set of 3 → 4",
         "cas 3 → 4",
     )
-    assert answer(swap) == "ok"
-    assert answer(operation("cas", (3, 4), False)) == "mismatch"
-    assert answer(operation("cas", (3, 4), 5)) == "5"
+    assert format_response(swap) == "ok"
+    assert format_response(operation("cas", (3, 4), False)) == "mismatch"
+    assert format_response(operation("cas", (3, 4), 5)) == "5"
     assert label(operation("read", None, 4)) == "read → 4"
     assert label(operation("read", None, outcome="info")) == "read"
-    assert {answer(operation(f, None)) for f in ("read", "dequeue", "pop")} == {"null"}
-    assert answer(operation("write", 7)) == "ok"
-    assert answer(operation("write", 7, outcome="fail")) == "failed"
-    assert answer(operation("write", 7, outcome="info")) == "no response"
+    assert {format_response(operation(f, None)) for f in ("read", "dequeue", "pop")} == {"null"}
+    assert format_response(operation("write", 7)) == "ok"
+    assert format_response(operation("write", 7, outcome="fail")) == "failed"
+    assert format_response(operation("write", 7, outcome="info")) == "no response"
     assert noun(operation("append", "b c")) == 'append of "b c"'
 
 
@@ -112,4 +112,4 @@ def test_a_transaction_shows_which_number_is_a_key_and_which_elements_are_left_o
     found = (("append", 1, 2), ("r", 0, (1, 2, 3, 4, 5)), ("r", "x", tuple(range(1, 11))))
     operation = Operation(process=0, f="txn", input=asked, output=found, outcome="ok", call=0, return_=1)
     assert request(operation) == "append 2 to k1, read k0, read x"
-    assert answer(operation) == "k0 = [1, 2, 3, 4, 5], x = [1, …, 7, 8, 9, 10]"
+    assert format_response(operation) == "k0 = [1, 2, 3, 4, 5], x = [1, …, 7, 8, 9, 10]"

@@ -11,8 +11,8 @@ from itertools import product
 
 import pytest
 
-from splitbrain.nemesis.disk_after_kill import after_kill
 from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.injection.disk_after_kill import after_kill
 from splitbrain.systems.file_log import FileLog
 from splitbrain.systems.file_tree import DIRECTORY, FILE, GONE, ROOT, Entry
 from splitbrain.systems.storage import Disk, NodeStorage

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Invocation, Test, UsageError
-from splitbrain.bench.driving.preparation import resolve
+from splitbrain.bench.runner.preparation import resolve
 from splitbrain.systems.large_values import small_value, with_large_values
 
 

@@ -15,10 +15,10 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.storage import Disk
 
-from ...worlds.nodes.guard import Guard
-from ...worlds.nodes.host import SEND, SET, Host
-from ...worlds.nodes.links import Link
-from ...worlds.simulated.changes import frozen
+from ...runtimes.nodes.determinism_guard import Guard
+from ...runtimes.nodes.host import SEND, SET, Host
+from ...runtimes.nodes.links import Link
+from ...runtimes.simulated.changes import frozen
 from ..sources import node_class
 from . import confinement, wire
 from .packing import Packer, class_of, signature_of

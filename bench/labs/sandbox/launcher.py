@@ -12,7 +12,7 @@ from typing import Final, NoReturn
 
 import msgspec
 
-from ...worlds.nodes.guard import dotted_names
+from ...runtimes.nodes.determinism_guard import dotted_names
 from ..sources import CONTRACT, Importer
 from . import confinement, wire
 from .guest import Guest

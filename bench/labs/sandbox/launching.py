@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from ...worlds.nodes.host import HandlerError
+from ...runtimes.nodes.host import HandlerError
 from . import wire
 
 SILENCE: Final = 60

@@ -15,7 +15,7 @@ from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.storage import kind_of_write
 from splitbrain.systems.system import Remarks
 
-from ...worlds.nodes.host import HandlerError, NodeContext, functions_of
+from ...runtimes.nodes.host import HandlerError, NodeContext, functions_of
 from . import confinement, wire
 from .launching import SILENCE, Launcher
 from .packing import Packer

@@ -1,4 +1,4 @@
-"""Operations translated for native code: each becomes a short program on cells of integers (models/programs.py)."""
+"""Operations translated for native code: each becomes a short program on cells of integers (models/bytecode.py)."""
 
 from array import array
 from collections import defaultdict
@@ -10,8 +10,8 @@ from msgspec import Struct
 
 from splitbrain.histories.operation import Operation, Value
 
+from ...models.bytecode import CompiledStep, Elements, Instruction, NoProgramError, Opcode
 from ...models.model import Model
-from ...models.programs import Do, Elements, Instruction, NoProgramError, Programmed
 from ...models.values import canonical
 from .columns import Times, times_of
 
@@ -57,7 +57,7 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
     Each program may be run `repeats` times. Raises HistoryError for an operation that the model does not understand.
     """
     step = model.step
-    if not isinstance(step, Programmed) or step.agrees is not model.agrees:
+    if not isinstance(step, CompiledStep) or step.agrees is not model.agrees:
         return None
     numbers, first = _Numbers(LARGEST // repeats), step.cells(model.initial)
     codes: dict[tuple[int, ...], int] = {}
@@ -129,6 +129,6 @@ class _Numbers:
         return self._lists[key]
 
 
-_TAKE: Final = Do.TAKE
-_ADDING: Final = frozenset({Do.ADD, Do.CHANGE})
-_WITHOUT_VALUE: Final = frozenset({Do.SWAP, Do.DROP, Do.FAIL})
+_TAKE: Final = Opcode.TAKE
+_ADDING: Final = frozenset({Opcode.ADD, Opcode.CHANGE})
+_WITHOUT_VALUE: Final = frozenset({Opcode.SWAP, Opcode.DROP, Opcode.FAIL})

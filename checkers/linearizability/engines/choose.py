@@ -16,9 +16,9 @@ from ...models.step_kinds import kind_of
 from ...verdict import Validity
 from . import kernel, zones_and_search
 from .engine import Decider, EngineResult, InapplicableError, Problem, limit_reached
-from .meter import NO_LIMITS, Limits, SpentError
+from .meter import NO_LIMITS, LimitReachedError, Limits
 from .registers import Register
-from .table import BY_NAME, ENGINES, Engine
+from .registry import BY_NAME, ENGINES, Engine
 
 
 def decide(
@@ -69,7 +69,7 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     """Decide a register that is given as columns.
 
     A linearization is verified before it counts. An undecided register gets no reason here: it is searched again, with
-    its operations at hand. Raises SpentError.
+    its operations at hand. Raises LimitReachedError.
     """
     answer, engine, numbers = zones_and_search.decide_register(register.columns, limits)
     validity: Validity = Validity.UNKNOWN
@@ -100,7 +100,7 @@ def _by(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
     run: Decider = resolve(engine.home, __package__)
     try:
         return replace(run(problem, limits), engine=engine.name)
-    except SpentError as spent:
+    except LimitReachedError as spent:
         limit = spent.args[0]
         reason = limit_reached(limit, limits.configurations)
         return EngineResult(Validity.UNKNOWN, reason=reason, limit=limit, engine=engine.name)

@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation
 
 from ...models.model import ANY, Access, Model, State
 from ...models.values import canonical
-from .meter import NO_LIMITS, Limits, Reason, SpentError
+from .meter import NO_LIMITS, LimitReachedError, Limits, StopReason
 
 NEVER: Final = 2**31 - 1
 """The return position of an operation of unknown outcome: it may take effect at any time after its call, or never."""
@@ -117,7 +117,7 @@ class Table(Struct):
     """A model with numbers for its states, and for operations that differ only in who called them when.
 
     A nondeterministic model has a number for each set of states that it may be in. `step` raises TooManyStatesError
-    where there are more than `limit`, SpentError where they take more than `bytes`, about.
+    where there are more than `limit`, LimitReachedError where they take more than `bytes`, about.
     """
 
     model: Model
@@ -149,7 +149,7 @@ class Table(Struct):
                 raise TooManyStatesError
             self.held += OF_A_STATE + 2 * sum(map(getsizeof, states))  # as it is, and in canonical form
             if self.bytes is not None and self.held > self.bytes:
-                raise SpentError(Reason.MEMORY)
+                raise LimitReachedError(StopReason.MEMORY)
             self._state_numbers[key] = len(self.states)
             self.states.append(states)
         return self._state_numbers[key]
@@ -177,7 +177,7 @@ def table_columns(
 ) -> TableColumns:
     """Columns for any model. Steps are worked out when they are asked for, by the same rules as in `Model.after`.
 
-    The states may take half of the bytes of the limits. Raises SpentError where they do not suffice.
+    The states may take half of the bytes of the limits. Raises LimitReachedError where they do not suffice.
     """
     table = Table(model, states, None if limits.bytes is None else limits.bytes // 2)
     initial = table.state((model.initial,))

@@ -18,7 +18,7 @@ from ...models.model import Model
 from ...verdict import Validity
 from ..prepare import simplify
 from .columns import RegisterColumns, register_columns
-from .meter import Limits, Reason
+from .meter import Limits, StopReason
 
 
 class Conflict(Struct, frozen=True):
@@ -52,7 +52,7 @@ class EngineResult(Struct, frozen=True):
     native: bool = False
     reached: int | None = None
     partial: Sequence[int] = ()
-    limit: Reason = Reason.NONE
+    limit: StopReason = StopReason.NONE
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class Problem:
 
 
 Decider: TypeAlias = Callable[[Problem, Limits], EngineResult]
-"""The function of an engine. It may raise InapplicableError, and SpentError if it reaches a limit."""
+"""The function of an engine. It may raise InapplicableError, and LimitReachedError if it reaches a limit."""
 
 Solution: TypeAlias = "tuple[Operation, ...] | Conflict"
 """A linearization, or why there is none."""
@@ -106,10 +106,10 @@ def result_of_order(order: Sequence[Operation] | None, work: int) -> EngineResul
     return EngineResult(Validity.VALID, tuple(operation.index for operation in order), work=work)
 
 
-def limit_reached(reason: Reason, max_states: int | None) -> str:
+def limit_reached(reason: StopReason, max_states: int | None) -> str:
     """The limit that has ended an engine, in words."""
-    if reason is Reason.CONFIGURATIONS:
+    if reason is StopReason.CONFIGURATIONS:
         return f"the search reached {max_states} states"
-    return {Reason.TIME: "the time limit was reached", Reason.MEMORY: "the memory limit was reached"}.get(
+    return {StopReason.TIME: "the time limit was reached", StopReason.MEMORY: "the memory limit was reached"}.get(
         reason, "it was stopped"
     )

@@ -12,16 +12,16 @@ from typing import Final, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.histories.column_functions import picked
+from splitbrain.histories.column_functions import take_rows
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.operation import Operation
 from splitbrain.support import native
 
 from ...models.model import Model
-from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Sweep, Way
 from .cells import CellColumns, cell_columns
 from .columns import NEVER, RegisterColumns, TableColumns, Times, register_columns, table_columns
-from .meter import NO_LIMITS, Limits, Meter, Reason, SpentError
+from .meter import NO_LIMITS, LimitReachedError, Limits, Meter, StopReason
+from .search_result import ALL_RULES, PATIENCE, PruningRule, SearchMethod, SearchResult, Sweep
 
 try:
     from ..._native import _kernel
@@ -52,7 +52,7 @@ class Decision(Struct, frozen=True, gc=False):
 def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, "array[int]"]:
     """Operations in the order of their calls, with positions for times, and their numbers in the given ones (rank.py).
 
-    There `call` and `return_` are times, of type `q`, in any unit and in any order. Raises SpentError.
+    There `call` and `return_` are times, of type `q`, in any unit and in any order. Raises LimitReachedError.
     """
     if not NATIVE:
         from .python import rank
@@ -72,19 +72,19 @@ def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult 
             order = zones.decide(columns, Meter(limits))
         except zones.InapplicableError:
             return None
-        except SpentError as spent:
+        except LimitReachedError as spent:
             return SearchResult(None, reason=spent.args[0])
         return SearchResult(order is not None, order=order or ())
     outcome, reason, order_bytes = _kernel.zones(*_row(columns), *_limits(limits))
     if reason:
-        return SearchResult(None, reason=Reason(reason))
+        return SearchResult(None, reason=StopReason(reason))
     return None if outcome == 2 else SearchResult(outcome == 0, order=_numbers("i", order_bytes))
 
 
 def columns_of(model: Model, operations: Sequence[Operation], limits: Limits = NO_LIMITS) -> AnyColumns:
     """The columns in which a search is the quickest: register, cells (native code only), or table.
 
-    Raises TooManyStatesError, and SpentError.
+    Raises TooManyStatesError, and LimitReachedError.
     """
     return (
         register_columns(model, operations)
@@ -96,20 +96,20 @@ def columns_of(model: Model, operations: Sequence[Operation], limits: Limits = N
 def search(
     columns: AnyColumns,
     limits: Limits = NO_LIMITS,
-    rules: Rule = ALL_RULES,
-    way: Way = Way.ALL,
+    rules: PruningRule = ALL_RULES,
+    way: SearchMethod = SearchMethod.ALL,
     patience: int = PATIENCE,
 ) -> SearchResult:
-    """Search for a linearization (general.py). Raises what the columns' `step` raises, and KeyboardInterrupt.
+    """Search for a linearization (wgl.py). Raises what the columns' `step` raises, and KeyboardInterrupt.
 
     Without limits, a search by repair alone does not end where there is none.
     """
-    if way is Way.SEGMENT or (way is Way.REPAIR and not isinstance(columns, RegisterColumns)):
+    if way is SearchMethod.SEGMENT or (way is SearchMethod.REPAIR and not isinstance(columns, RegisterColumns)):
         raise ValueError(f"{way.name} alone does not search these columns")
     if not NATIVE and not isinstance(columns, CellColumns):
-        from .python import general
+        from .python import wgl
 
-        return general.search(columns, limits, rules, way, patience)
+        return wgl.search(columns, limits, rules, way, patience)
     configurations = _UNLIMITED if limits.configurations is None else limits.configurations
     options = int(rules), int(way), patience, configurations, *_limits(limits)
     if isinstance(columns, RegisterColumns):
@@ -124,8 +124,8 @@ def search(
     outcome, decided_by, reason, order, operation, since, states, configurations = result
     return SearchResult(
         valid=None if outcome == 2 else outcome == 0,
-        way=Way(decided_by),
-        reason=Reason(reason),
+        way=SearchMethod(decided_by),
+        reason=StopReason(reason),
         order=_numbers("i", order),
         operation=None if operation < 0 else operation,
         since=None if since < 0 else since,
@@ -144,13 +144,13 @@ def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: 
     reason, work, stuck_at, is_exact, trail = _kernel.sweep(*_row(columns), counters, *options, *_limits(limits))
     numbers = _numbers("i", trail)
     updates = [*zip(numbers[::2], numbers[1::2], strict=True)][::-1]
-    return Sweep(Reason(reason), work, None if stuck_at < 0 else stuck_at, bool(is_exact), updates)
+    return Sweep(StopReason(reason), work, None if stuck_at < 0 else stuck_at, bool(is_exact), updates)
 
 
 def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, Sequence[int]]:
     """A smaller history that is linearizable exactly if this one is, and its operations' numbers in this (tighten.py).
 
-    A linearization of the smaller one is one of this. Raises SpentError.
+    A linearization of the smaller one is one of this. Raises LimitReachedError.
     """
     if NATIVE:
         return _unpacked(columns, limits, *_kernel.tighten(*_row(columns), *_limits(limits)))
@@ -165,7 +165,7 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
 def is_linearization(columns: AnyColumns, order: Sequence[int], limits: Limits = NO_LIMITS) -> bool:
     """Whether the order, of operation numbers, is a linearization; linear time, and nothing shared with the engines.
 
-    Raises SpentError.
+    Raises LimitReachedError.
     """
     numbers = order if isinstance(order, array) else array("i", order)
     if isinstance(columns, TableColumns):
@@ -202,7 +202,7 @@ def _follows(
 def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[array[int]] | None":
     """The columns of the registers in a history (registers.hpp), of native code; None if an operation is malformed.
 
-    Raises SpentError.
+    Raises LimitReachedError.
     """
     reason, well_formed, *found = _kernel.registers(*columns, *values, *_limits(limits))
     _raise(reason)
@@ -238,7 +238,7 @@ def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", lim
     `rows` are those of one key after another, without failures. No decision is invalid (strings.hpp).
     """
     columns = history.outcome, history.f, history.input, history.output, history.call, history.return_
-    given = *(picked(column, rows) for column in columns), rows, ends
+    given = *(take_rows(column, rows) for column in columns), rows, ends
     return _decisions(*_kernel.decide_strings(given, tuple(history.values), *_limits(limits)))
 
 
@@ -291,4 +291,4 @@ def _numbers(typecode: str, raw: bytes) -> "array[int]":
 
 def _raise(reason: int) -> None:
     if reason:
-        raise SpentError(Reason(reason))
+        raise LimitReachedError(StopReason(reason))

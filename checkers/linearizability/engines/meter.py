@@ -8,7 +8,7 @@ from typing import Final
 from msgspec import Struct, field
 
 
-class Reason(IntEnum):
+class StopReason(IntEnum):
     """Why a search gave up."""
 
     NONE = 0
@@ -39,12 +39,12 @@ class Limits(Struct, frozen=True):
 NO_LIMITS: Final = Limits()
 
 
-class SpentError(Exception):
+class LimitReachedError(Exception):
     """A limit was reached; its argument is the Reason."""
 
 
 class Meter:
-    """Raises SpentError once a limit is reached; `watch` tells it how many bytes are held."""
+    """Raises LimitReachedError once a limit is reached; `watch` tells it how many bytes are held."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -58,14 +58,14 @@ class Meter:
             self.look()
 
     def look(self) -> None:
-        """Raise SpentError if a limit was reached or somebody wants to stop."""
+        """Raise LimitReachedError if a limit was reached or somebody wants to stop."""
         limits = self._limits
         if limits.stop[0]:
-            raise SpentError(Reason.STOPPED)
+            raise LimitReachedError(StopReason.STOPPED)
         if limits.left == 0:
-            raise SpentError(Reason.TIME)
+            raise LimitReachedError(StopReason.TIME)
         if limits.bytes is not None and self._held is not None and self._held() > limits.bytes:
-            raise SpentError(Reason.MEMORY)
+            raise LimitReachedError(StopReason.MEMORY)
 
     def watch(self, held: Callable[[], int]) -> None:
         """From now on `held` knows how many bytes are held."""

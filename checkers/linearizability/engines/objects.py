@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.histories.column_functions import grouped, kinds, picked, rows_with
+from splitbrain.histories.column_functions import grouped, kinds, rows_with, take_rows
 from splitbrain.histories.columns import OUTCOMES, Columns
 from splitbrain.histories.operation import Value
 
@@ -46,36 +46,38 @@ def objects(model: Model, history: Columns) -> Objects:
     of_rows, first = kinds(history.key)
     places: dict[Value, int] = {}  # A key may have several numbers.
     of_kinds = [places.setdefault(model.partition(each), len(places)) for each in history.operations(first)]
-    place = picked(array("i", of_kinds), of_rows)
+    place = take_rows(array("i", of_kinds), of_rows)
     rows, ends = grouped(place, len(places))
     operations = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]
     happened = history.outcomes - {OUTCOMES.index("fail")}
     if happened != history.outcomes:
         kept = rows_with(history.outcome, happened)
-        rows, ends = grouped(picked(place, kept), len(places))
-        rows = picked(kept, rows)
+        rows, ends = grouped(take_rows(place, kept), len(places))
+        rows = take_rows(kept, rows)
     return Objects([*places], operations, ends, rows)
 
 
 def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limits) -> CellColumns | TableColumns | None:
     """The rows of one object in the form for a search; None if that would take a step in Python for most of them.
 
-    Raises TooManyStatesError, SpentError, and HistoryError for an operation that the model does not understand.
+    Raises TooManyStatesError, LimitReachedError, and HistoryError for an operation that the model does not understand.
     """
-    kind, first = kinds(*(picked(each, rows) for each in (history.f, history.outcome, history.input, history.output)))
-    examples = history.operations(picked(rows, first))
+    kind, first = kinds(
+        *(take_rows(each, rows) for each in (history.f, history.outcome, history.input, history.output))
+    )
+    examples = history.operations(take_rows(rows, first))
     columns: CellColumns | TableColumns | None = cell_columns(model, examples, repeats=len(rows) + 1)
     if columns is None:
         if model.beside is not Model.beside or len(examples) * REPEATED > len(rows):
             return None
         columns = table_columns(model, examples, STATES, limits)
-    times = Times(picked(history.call, rows), picked(history.return_, rows))
-    return replace(columns, times=times, code=picked(columns.code, kind))
+    times = Times(take_rows(history.call, rows), take_rows(history.return_, rows))
+    return replace(columns, times=times, code=take_rows(columns.code, kind))
 
 
 def decide(columns: CellColumns | TableColumns, rows: "array[int]", limits: Limits) -> kernel.Decision:
-    """Search one object, and verify the order that is found. Raises TooManyStatesError and SpentError."""
+    """Search one object, and verify the order that is found. Raises TooManyStatesError and LimitReachedError."""
     answer = kernel.search(columns, limits)
     order = array("i", answer.order)
     is_rejected = answer.valid and not kernel.is_linearization(columns, order, limits)
-    return kernel.Decision(None if is_rejected else answer.valid, True, answer.configurations, picked(rows, order))
+    return kernel.Decision(None if is_rejected else answer.valid, True, answer.configurations, take_rows(rows, order))

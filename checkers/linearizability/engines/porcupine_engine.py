@@ -9,7 +9,7 @@ from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Validity
 from .engine import EngineResult, Problem, limit_reached
-from .meter import Limits, Reason
+from .meter import Limits, StopReason
 
 OF_A_CONFIGURATION = 1_000
 """How many bytes a configuration and what leads to it take, about."""
@@ -62,12 +62,12 @@ def _most(budget: Budget) -> int | None:
     return min((each for each in those if each is not None), default=None)
 
 
-def _limit(reason: str | None, budget: Budget) -> Reason:
+def _limit(reason: str | None, budget: Budget) -> StopReason:
     if reason is not None and reason.startswith("timeout"):
-        return Reason.TIME
+        return StopReason.TIME
     if _most(budget) != budget.configurations:
-        return Reason.MEMORY
-    return Reason.CONFIGURATIONS
+        return StopReason.MEMORY
+    return StopReason.CONFIGURATIONS
 
 
 class _Table:

@@ -72,7 +72,8 @@ def is_register(model: Model) -> bool:
 def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Registers | Sequence[Register]:
     """The registers in the history, by the order of first use of their keys; the columns as of `register_columns`.
 
-    None if the model is no register, an operation is not as it must be, or there is no operation. Raises SpentError.
+    None if the model is no register, an operation is not as it must be, or there is no operation. Raises
+    LimitReachedError.
     """
     if not is_register(model) or not history.functions <= model.functions:
         return ()

@@ -9,7 +9,7 @@ from collections.abc import Sequence, Set
 from operator import itemgetter
 from typing import Any
 
-from splitbrain.histories.column_functions import among, distinct, grouped, kinds, picked, rows_with
+from splitbrain.histories.column_functions import among, distinct, grouped, kinds, rows_with, take_rows
 from splitbrain.histories.columns import Columns
 
 from ...models.object_requests import EXISTS
@@ -26,21 +26,21 @@ _MISSING = 0
 def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | None:
     """The registers, and the places of those in which a tag has two contents. None if the history has other forms.
 
-    Raises SpentError.
+    Raises LimitReachedError.
     """
     numbers, size = Numbers(history, None), len(history)
     rows = _Rows(history, numbers)
     if not rows.are_regular:
         return None
     shown, hidden = rows.split(rows.with_content)
-    key, content = picked(rows.key, shown + hidden), picked(rows.content, shown + hidden)
+    key, content = take_rows(rows.key, shown + hidden), take_rows(rows.content, shown + hidden)
     new_tags = array("i", range(numbers.count, numbers.count + len(hidden)))
     kind, first = kinds(key, content)
-    guesses = picked(picked(rows.tag, shown) + new_tags, picked(first, kind[len(shown) :]))
+    guesses = take_rows(take_rows(rows.tag, shown) + new_tags, take_rows(first, kind[len(shown) :]))
     tag = _with(rows.tag, hidden, guesses)
 
     # Each row has a number of its own for its name, input and output; the numbers of keys follow.
-    own, keys = _every(size), picked(_every(size + numbers.count)[size:], rows.key)
+    own, keys = _every(size), take_rows(_every(size + numbers.count)[size:], rows.key)
     filler = array("i", [NOWHERE]) * numbers.count
     found = kernel.registers(
         (own, keys, own, own, history.call, history.return_, history.outcome),
@@ -66,16 +66,16 @@ class _Rows:
 
     def __init__(self, history: Columns, numbers: Numbers) -> None:
         self._history, size = history, len(history)
-        nothing, truth = array("i", [_MISSING]) * size, picked(array("B", numbers.truth), history.output)
+        nothing, truth = array("i", [_MISSING]) * size, take_rows(array("B", numbers.truth), history.output)
         does = array("B", bytes(len(history.values)))
         for number in distinct(history.f):
             does[number] = _KINDS[str(history.values[number])]
-        self.kind, self.key = picked(does, history.f), picked(numbers.same, history.key)
-        self.is_done = picked(array("B", [0, 1, 1]), array("i", truth))
-        answer = picked(numbers.same, history.output)
+        self.kind, self.key = take_rows(does, history.f), take_rows(numbers.same, history.key)
+        self.is_done = take_rows(array("B", [0, 1, 1]), array("i", truth))
+        answer = take_rows(numbers.same, history.output)
 
         def part(of_values: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
-            return picked(of_values, picked(column, rows))
+            return take_rows(of_values, take_rows(column, rows))
 
         gets = among(self._named("get"), history.outcome, {OK})
         found = _filled(gets, answer)
@@ -87,14 +87,14 @@ class _Rows:
         conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
         tags = part(numbers.second, history.output, found)
         if NOWHERE in contents:  # contents without their tags
-            plain = picked(answer, found)
+            plain = take_rows(answer, found)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
         has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
         self.are_regular = has_tags and not among(rows_with(contents, {_MISSING}), tags, {_MISSING})
         written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
         self.content = _with(nothing, found + whole + replacing, contents + written)
-        self.tag = _with(nothing, found + tagged, tags + picked(answer, tagged))
+        self.tag = _with(nothing, found + tagged, tags + take_rows(answer, tagged))
         self.expected = _with(nothing, replacing + deleting, conditions)
         self.with_content = puts + _filled(found, self.content) if self.are_regular else puts
 
@@ -104,7 +104,7 @@ class _Rows:
 
     def _has_wildcard(self, replacing: "array[int]", deleting: "array[int]") -> bool:
         values: Sequence[Any] = self._history.values
-        pairs, tags = (map(values.__getitem__, picked(self._history.input, rows)) for rows in (replacing, deleting))
+        pairs, tags = (map(values.__getitem__, take_rows(self._history.input, rows)) for rows in (replacing, deleting))
         return EXISTS in map(itemgetter(0), pairs) or EXISTS in tags
 
     def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
@@ -113,9 +113,9 @@ class _Rows:
 
     def with_second_content(self, rows: "array[int]") -> "array[int]":
         """Those of the rows whose tag has another content in an earlier one."""
-        key, tag, content = (picked(each, rows) for each in (self.key, self.tag, self.content))
+        key, tag, content = (take_rows(each, rows) for each in (self.key, self.tag, self.content))
         tags, pairs = kinds(key, tag)[1], kinds(key, tag, content)[1]
-        return picked(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
+        return take_rows(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
 
 
 def _every(size: int) -> "array[int]":
@@ -126,9 +126,9 @@ def _every(size: int) -> "array[int]":
 def _filled(rows: "array[int]", column: "array[int]") -> "array[int]":
     """Those of the rows in which the column does not hold null."""
     is_filled = array("B", [1]) * len(rows)
-    for place in rows_with(picked(column, rows), {_MISSING}):
+    for place in rows_with(take_rows(column, rows), {_MISSING}):
         is_filled[place] = 0
-    return picked(rows, rows_with(is_filled, {1}))
+    return take_rows(rows, rows_with(is_filled, {1}))
 
 
 def _with(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":

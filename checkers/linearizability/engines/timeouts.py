@@ -13,10 +13,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from . import kernel
-from .answer import SearchResult, Way
 from .columns import NEVER, NOWHERE, WRITE, RegisterColumns
-from .meter import Limits, Reason
+from .meter import Limits, StopReason
 from .python.configurations import in_order
+from .search_result import SearchMethod, SearchResult
 
 MASK_BITS: Final = 64
 """The limit for values, counters and concurrent operations, which native code holds in bit masks."""
@@ -48,7 +48,7 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
     while True:
         general = kernel.search(columns, replace(limits, configurations=allowed(budget)))
         spent += general.configurations
-        if general.reason is not Reason.CONFIGURATIONS:
+        if general.reason is not StopReason.CONFIGURATIONS:
             return replace(general, configurations=spent)
         end_of_turn = spent + allowed(COUNTING_FACTOR * budget)
         while spent < end_of_turn:
@@ -58,13 +58,13 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
             spent += result.configurations
             if result.valid is not None:
                 return replace(result, configurations=spent)
-            if result.reason is not Reason.NONE:
+            if result.reason is not StopReason.NONE:
                 searches.append((is_relaxed, width))
                 break
             searches.append((is_relaxed, width * GROWTH))
         budget *= GROWTH
         if limits.left == 0:
-            return replace(general, reason=Reason.TIME, configurations=spent)
+            return replace(general, reason=StopReason.TIME, configurations=spent)
         if limits.configurations is not None and spent >= limits.configurations:
             # The limit is for the states held at once, and the general search has had only a fraction of it.
             return kernel.search(columns, limits)
@@ -81,8 +81,8 @@ def bounded_search(
 ) -> SearchResult:
     """Run one restricted or relaxed search. An undecided result without a `reason` needs a greater width."""
     sweep = kernel.sweep(columns, counters, width, limits, is_relaxed=is_relaxed)
-    result = SearchResult(None, Way.BREADTH, sweep.reason, configurations=sweep.configurations)
-    if sweep.reason is not Reason.NONE:
+    result = SearchResult(None, SearchMethod.BREADTH, sweep.reason, configurations=sweep.configurations)
+    if sweep.reason is not StopReason.NONE:
         return result
     if sweep.stuck_at is None and not is_relaxed:
         return replace(result, valid=True, order=_linearization(columns, counters, sweep.updates))

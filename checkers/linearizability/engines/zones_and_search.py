@@ -9,10 +9,10 @@ from splitbrain.histories.operation import Operation
 from ...models.model import Model
 from ...verdict import Validity
 from . import kernel
-from .answer import SearchResult
 from .columns import NEVER, RegisterColumns, TableColumns, TooManyStatesError
 from .engine import EngineResult, InapplicableError, Problem, limit_reached
-from .meter import Limits, SpentError
+from .meter import LimitReachedError, Limits
+from .search_result import SearchResult
 
 
 def zones(problem: Problem, limits: Limits) -> EngineResult:
@@ -57,14 +57,14 @@ def search_table(model: Model, operations: Sequence[Operation], limits: Limits) 
         if isinstance(columns, TableColumns) and limits.bytes is not None:
             limits = replace(limits, bytes=limits.bytes // 2)  # The states of the model may take the other half.
         return kernel.search(columns, limits)
-    except SpentError as spent:
+    except LimitReachedError as spent:
         return SearchResult(None, reason=spent.args[0])
 
 
 def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchResult, Sequence[int]]:
     try:
         smaller, numbers = kernel.tightened(columns, limits)
-    except SpentError as spent:
+    except LimitReachedError as spent:
         return SearchResult(None, reason=spent.args[0]), range(len(columns.kind))
     if NEVER not in smaller.times.return_:
         return kernel.search(smaller, limits), numbers

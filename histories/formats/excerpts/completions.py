@@ -14,11 +14,11 @@ from splitbrain.errors import HistoryError
 from ...history import History
 from ...labels import Labels
 from ..detect import is_edn
-from ..notations import edn
-from ..notations.forms import are_steps, value_of
-from ..notations.records import Records
-from ..rows.moments import in_time_order
-from ..vocabulary import NEMESIS, READING, operation
+from ..parsers import edn
+from ..parsers.forms import are_steps, value_of
+from ..parsers.records import Records
+from ..rows.time_order import in_time_order
+from ..vocabulary import NEMESIS, READ_OPS, operation
 
 Event: TypeAlias = dict[Any, Any]
 
@@ -99,7 +99,7 @@ def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
     for event, (f, value) in zip(events, values, strict=True):
         if f == "txn":
             value = [(*step[:2], None) if step[0] == "r" else step for step in value]
-        elif f in READING:
+        elif f in READ_OPS:
             value = (value[0], None) if are_keyed and "key" not in event else None
         yield {name: held for name, held in event.items() if name != "error"} | {"type": "invoke", "value": value}
 

@@ -12,8 +12,8 @@ from typing import Final
 
 from splitbrain.errors import HistoryError
 
-from ..notations import edn
-from ..notations.forms import are_steps, value_of
+from ..parsers import edn
+from ..parsers.forms import are_steps, value_of
 from .completions import Event, as_lines, event_of, invocations_of, order_of, with_invocations
 from .excerpt import Excerpt, require_whole
 

@@ -13,8 +13,8 @@ from msgspec import Struct
 
 from splitbrain.errors import HistoryError
 
-from ..notations.lines import shorten
-from ..vocabulary import READING, known_meaning, operation
+from ..parsers.lines import shorten
+from ..vocabulary import READ_OPS, known_meaning, operation
 from .excerpt import Excerpt
 
 _DATA: Final = re.compile(r"\bconst data = (?=[\[{])")
@@ -37,7 +37,7 @@ def records(path: str, text: str) -> Excerpt:
     """A record in JSON for each operation. Raises `HistoryError` for any other page, or another notation."""
     partitions = _partitions(path, text)
     calls = [(number, each, *_call(path, each)) for number, one in enumerate(partitions) for each in one.history]
-    reads = [arguments for _, _, f, arguments, _ in calls if operation(f) in READING]
+    reads = [arguments for _, _, f, arguments, _ in calls if operation(f) in READ_OPS]
     puts = [arguments for _, _, f, arguments, _ in calls if operation(f) in ("put", "write")]
     are_keyed = (bool(reads) or any(each[1:] for each in puts)) and all(arguments for *_, arguments, _ in calls)
     has_versions = any(each[1 + are_keyed :] for each in puts) or any(_is_versioned(*each[2:]) for each in calls)

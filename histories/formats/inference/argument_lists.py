@@ -2,19 +2,19 @@
 
 from typing import Any, Final
 
-from ...reading import field_option
-from ..application.cells import PARTS
+from ...field_mapping import field_option
 from ..field_names import LISTS
-from ..vocabulary import COUNTING, OF_HASHES, READING, WRITING, stems
+from ..mapping.cells import PARTS
+from ..vocabulary import COUNTER_OPS, OF_HASHES, READ_OPS, WRITE_OPS, stems
 from .draft import UNUSED_ARGUMENT
-from .glance import Glance
+from .hints import types
+from .preview import FilePreview
 from .sample import Field, Sample
-from .signs import types
 
 _ARGUMENTS: Final = {
-    **dict.fromkeys(READING | {"delete", "acquire", "release"}, (0,)),
-    **dict.fromkeys(WRITING - {"put-if"}, (1,)),
-    **dict.fromkeys(COUNTING, (0, 1)),
+    **dict.fromkeys(READ_OPS | {"delete", "acquire", "release"}, (0,)),
+    **dict.fromkeys(WRITE_OPS - {"put-if"}, (1,)),
+    **dict.fromkeys(COUNTER_OPS, (0, 1)),
     "cas": (2,),
 }
 """How many arguments operations have beside the key."""
@@ -37,7 +37,7 @@ def list_of_arguments(sample: Sample) -> None:
             return
 
 
-def guess_keys_in_arguments(glance: Glance) -> bool:
+def guess_keys_in_arguments(glance: FilePreview) -> bool:
     """Mirrors `list_of_arguments`: a read with the input `["x"]` or `"x"` may name its key there."""
 
     def is_key(value: Any) -> bool:
@@ -49,15 +49,15 @@ def guess_keys_in_arguments(glance: Glance) -> bool:
 def _may_be_arguments(sample: Sample, field: Field) -> bool:
     """Whether the field has lists. Without reads, their lengths prove little, so it needs a name such as `args`."""
     kinds = sample.present
-    is_unclear = kinds.isdisjoint(READING) and (kinds <= WRITING or sample.table.format != "records")
+    is_unclear = kinds.isdisjoint(READ_OPS) and (kinds <= WRITE_OPS or sample.table.format != "records")
     is_other = dict in sample.table.types[field.name] or field.suggests("output", "key", "error")
     return tuple in types(field.asked) and not is_other and (field.stem in LISTS or not is_unclear)
 
 
 def _have_lengths(sample: Sample, field: Field, keys: int) -> bool:
     """Whether each operation has so many keys in the field, and then its arguments."""
-    written = field.inputs(WRITING)
-    are_read = "add" not in sample.present and any(written & each.answers(READING) for each in sample.free())
+    written = field.inputs(WRITE_OPS)
+    are_read = "add" not in sample.present and any(written & each.answers(READ_OPS) for each in sample.free())
     is_named = field.suggests("input") or (field.suggests("value") and sample.draft.invocations)
     may_lack = is_named and (keys or (field.stem in LISTS and not are_read))
     cells = zip(field.asked, sample.kinds, strict=True)
@@ -66,7 +66,7 @@ def _have_lengths(sample: Sample, field: Field, keys: int) -> bool:
 
 def _have_more(sample: Sample, field: Field, keys: int) -> bool:
     """Whether each list begins with the keys and the arguments, as `["lock", "w1", "NX"]` does, and is no value."""
-    are_read = any(field.inputs(WRITING) & each.answers(READING) for each in sample.free())
+    are_read = any(field.inputs(WRITE_OPS) & each.answers(READ_OPS) for each in sample.free())
     cells = zip(field.asked, sample.kinds, strict=True)
     return not are_read and all(
         type(cell or ()) is tuple and len(cell or ()) >= keys + min(_ARGUMENTS[kind]) for cell, kind in cells
@@ -97,13 +97,13 @@ def _other_keys(sample: Sample, field: Field) -> list[str]:
 def _split(sample: Sample, field: Field, keys: int) -> None:
     """Take the elements of a list for the key and the inputs."""
     draft, (first, second) = sample.draft, (f"{field.name}.{keys + place}" for place in range(2))
-    if not keys and sample.present <= COUNTING and all(field.asked):
+    if not keys and sample.present <= COUNTER_OPS and all(field.asked):
         draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
     if keys:
         draft.give("key", *_other_keys(sample, field), *(f"{field.name}.{place}" for place in range(keys)))
     draft.give("input", first)
     sample.leaves = [each for each in sample.leaves if each != field.name]
-    if field.answers(READING) - field.inputs(READING):
+    if field.answers(READ_OPS) - field.inputs(READ_OPS):
         draft.give("output", field.name)
     if any(len(each) >= 2 + keys for each in field.inputs(PARTS)):
         draft.choose("", [{"expected": first, "new": second}])
@@ -120,6 +120,6 @@ def _fits(arguments: Any, kind: str, keys: int) -> bool:
 def _listed(field: Field, cell: Any, kind: str) -> Any:
     """The arguments as a list. An operation without an input may have null, a key alone, or `[key, null]`."""
     if type(cell) is tuple:
-        return cell[:1] if cell[1:] == (None,) and kind in READING and field.suggests("input") else cell
-    is_key = type(cell) is str or (type(cell) is int and kind not in COUNTING)
-    return () if cell is None else (cell,) if is_key and kind not in WRITING | {"cas"} else cell
+        return cell[:1] if cell[1:] == (None,) and kind in READ_OPS and field.suggests("input") else cell
+    is_key = type(cell) is str or (type(cell) is int and kind not in COUNTER_OPS)
+    return () if cell is None else (cell,) if is_key and kind not in WRITE_OPS | {"cas"} else cell

@@ -5,12 +5,12 @@ A field is a condition only if its name says so, as `if_match` and `nx` do.
 
 from typing import Any, Final
 
-from ...reading import word
-from ..application.conditions import PUTS, is_set, tag_of
+from ...field_mapping import option_token
 from ..field_names import TAGS, stem
-from ..rows.table import picked
-from ..vocabulary import CONDITIONAL, READING, known_meaning, stems
-from .glance import Glance
+from ..mapping.conditions import PUTS, is_set, tag_of
+from ..rows.table import values_at
+from ..vocabulary import CONDITIONAL, READ_OPS, known_meaning, stems
+from .preview import FilePreview
 from .sample import Field, Sample
 
 _CHANGES: Final = PUTS | CONDITIONAL | {"delete"}
@@ -38,7 +38,7 @@ def _flag_for_a_missing_key(sample: Sample) -> None:
 def _expected_tag(sample: Sample) -> None:
     """`put if_match=t1`. If no field has tags and `t1` was written, it may also be the expected value of a cas."""
     draft = sample.draft
-    fields = [each for each in sample.free("ifmatch") if each.inputs(_CHANGES) and not each.inputs(READING)]
+    fields = [each for each in sample.free("ifmatch") if each.inputs(_CHANGES) and not each.inputs(READ_OPS)]
     for field in fields[:1]:
         may_be_values = field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not draft.having("tag")
         meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in sample.present else ["ifmatch"]
@@ -60,7 +60,7 @@ def _tags_that_conditions_name(sample: Sample) -> None:
 def _answers_tags(field: Field) -> bool:
     """Whether only changes answer in a field such as `result`, and not just with words or with 0 and 1."""
     tags = (each for each in field.answers(_CHANGES) if each not in (0, 1) and not known_meaning(each))
-    return any(tags) and not field.answers(READING)
+    return any(tags) and not field.answers(READ_OPS)
 
 
 def _joined(fields: list[Field], are_named: bool) -> list[str]:
@@ -77,7 +77,7 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
     if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.draft.having("ifabsent"):
         return
     rows = zip(sample.kinds, sample.having("tag").answered, sample.proofs(), strict=True)
-    found = {proof is not None for kind, tag, proof in rows if kind in READING and tag_of(tag) == 0}
+    found = {proof is not None for kind, tag, proof in rows if kind in READ_OPS and tag_of(tag) == 0}
     is_sure = found == {False} or "generation" in conditions.stem
     choices = [""] if True in found else [conditions.name] if is_sure else [conditions.name, ""]
     sample.draft.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
@@ -88,7 +88,7 @@ def _condition_that_is_no_tag(sample: Sample) -> None:
     draft, conditions = sample.draft, sample.having("ifmatch")
     shown = {tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof}
     has_creates = draft.having("ifabsent") or "create" in sample.present
-    for said, tag in sorted((word(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - shown):
+    for said, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - shown):
         is_negative = type(tag) is int and tag < 0
         if given := draft.given_meaning("ifmatch", said, anywhere=False):
             draft.conditions[said] = given
@@ -132,7 +132,7 @@ def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
     return 2 * len(shown & given) >= len(shown) > 0 and not is_constant
 
 
-def guess_tags(glance: Glance) -> bool:
+def guess_tags(glance: FilePreview) -> bool:
     """Mirrors `_tags_without_expected_tags`: `etag` may be judged, although it is no condition."""
     return any(stem(field) in _OF_ONE_OBJECT for field in glance.unused)
 
@@ -155,9 +155,9 @@ def _only_empty_contents(sample: Sample) -> None:
     draft, inputs = sample.draft, sample.having("input")
     if not draft.having("tag") or draft.having("output", "value") or draft.invocations or draft.is_given("input"):
         return
-    cells = picked(sample.table.first(draft.having("input"), sample.leaves), sample.rows[1])
-    is_empty = any(cell == "" and kind in READING for cell, kind in zip(cells, sample.kinds, strict=True))
-    if is_empty and not any(each.answers(READING) & inputs.inputs(PUTS) for each in sample.free()):
+    cells = values_at(sample.table.first(draft.having("input"), sample.leaves), sample.rows[1])
+    is_empty = any(cell == "" and kind in READ_OPS for cell, kind in zip(cells, sample.kinds, strict=True))
+    if is_empty and not any(each.answers(READ_OPS) & inputs.inputs(PUTS) for each in sample.free()):
         draft.give("value", *draft.fields.pop("input"))
 
 

@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from ...reading import ALL, COUNT, Question, word
-from ..vocabulary import WRITING, stems, words
-from .signs import types
-from .survey import Survey
+from ...field_mapping import ALL, COUNT, Ambiguity, option_token
+from ..vocabulary import WRITE_OPS, stems, words
+from .hints import types
+from .response_index import ResponseIndex
 
 _COUNTED: Final = {
     "add": "whether the element was new",
@@ -17,28 +17,32 @@ _COUNTED: Final = {
 _OF_REDIS: Final = words("sadd hset rpush del hdel")
 
 
-def counts_in_answers(survey: Survey, f: str) -> None:
+def counts_in_answers(survey: ResponseIndex, f: str) -> None:
     """`SADD → 1` may say that the element was new, and `RPUSH → 3` that the queue has three elements."""
     draft, kind = survey.draft, survey.names[f]
     if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
     given = draft.given_meaning(f, ALL, anywhere=False)
-    subject, key = f"what the responses to {f} mean", ("answers", f"{word(f)}:{ALL}")
+    subject, key = f"what the responses to {f} mean", ("answers", f"{option_token(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
-    if given is None and _may_count(survey, f, numbers) and not any(draft.given_meaning(f, word(n)) for n in numbers):
+    if (
+        given is None
+        and _may_count(survey, f, numbers)
+        and not any(draft.given_meaning(f, option_token(n)) for n in numbers)
+    ):
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
-        draft.questions[subject], given = Question(subject, choices, only_adds=True), "ok"
+        draft.questions[subject], given = Ambiguity(subject, choices, only_adds=True), "ok"
     elif given is None and kind == "delete" and survey.said[f] == {"DELETED"}:  # memcached has another word otherwise
-        said = ("answers", f"{word(f)}:DELETED")
+        said = ("answers", f"{option_token(f)}:DELETED")
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, said: "1"}}
-        draft.questions[subject] = Question(subject, choices, only_adds=True)
+        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
     if given in ("ok", COUNT):
         draft.answers.setdefault(f, {})[ALL] = given
         if given == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
             survey.said[f] -= numbers  # none of them reports a failure
 
 
-def _may_count(survey: Survey, f: str, numbers: set[int]) -> bool:
+def _may_count(survey: ResponseIndex, f: str, numbers: set[int]) -> bool:
     kind = survey.names[f]
     if not numbers or not survey.kinds.isdisjoint(("put-if", "delete-if")) or survey.draft.having("tag"):
         return False
@@ -57,12 +61,14 @@ def _may_count(survey: Survey, f: str, numbers: set[int]) -> bool:
     return 2 * len(lengths) >= len(numbers)
 
 
-def _may_count_deleted(survey: Survey, f: str, numbers: set[int]) -> bool:
+def _may_count_deleted(survey: ResponseIndex, f: str, numbers: set[int]) -> bool:
     """If a plain store answers both 0 and 1, `deletes.py` asks, because a quicker model can judge that."""
     is_plain = survey.kinds <= {"read", "get", "write", "put", "create", "delete"}
     if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
         return False
-    confirmations = {repr(each) for name in survey.named(WRITING - {"create", "append"}) for each in survey.said[name]}
+    confirmations = {
+        repr(each) for name in survey.named(WRITE_OPS - {"create", "append"}) for each in survey.said[name]
+    }
     are_telling = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
     is_of_redis = stems(f)[0] in _OF_REDIS and types(numbers) == {int}
     has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go answers 0 to everything

@@ -3,10 +3,21 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
-from ...reading import ALL, ECHO, MEANINGS, OWN, OWN_MODEL, Doubt, Options, Question, Reading, word
-from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation, set_operations
+from ...field_mapping import (
+    ALL,
+    ECHO,
+    MEANINGS,
+    OWN,
+    OWN_MODEL,
+    Ambiguity,
+    FieldMapping,
+    Options,
+    UnsupportedChoice,
+    option_token,
+)
+from ..vocabulary import READ_OPS, VAGUE, WRITE_OPS, known_meaning, operation, set_operations
 
-UNUSED_ARGUMENT: Final = Doubt(
+UNUSED_ARGUMENT: Final = UnsupportedChoice(
     "an argument that matters", "no bundled model supports it: use a custom model with --model module:NAME"
 )
 
@@ -14,10 +25,10 @@ _SHARED: Final = ("rounded", "retry")
 """A field with one of these meanings may have another one too."""
 
 
-class Draft:
-    """The parts of a `Reading`. An option of the user always wins against a guess."""
+class MappingBuilder:
+    """The parts of a `FieldMapping`. An option of the user always wins against a guess."""
 
-    def __init__(self, options: Options, known: Reading) -> None:
+    def __init__(self, options: Options, known: FieldMapping) -> None:
         self.options, self.format, self.records = options, known.format, known.records
         self.is_for_own_model = OWN_MODEL in options
         self.is_jepsen = known.format.startswith("jepsen")
@@ -29,16 +40,16 @@ class Draft:
         self.is_set = False
         """Whether the operations are those of a set with `remove` or `contains`."""
         self.doubted: tuple[str, ...] = ()
-        self.questions: dict[str, Question] = {}
+        self.questions: dict[str, Ambiguity] = {}
         self.spellings: dict[str, str] = {}
         self.conditions: dict[str, str] = {}
         self.used: set[str] = set()
         """The entries of `--answers` that were looked up."""
 
-    def reading(self) -> Reading:
+    def reading(self) -> FieldMapping:
         """The reading so far."""
         fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
-        return Reading(
+        return FieldMapping(
             self.format,
             fields,
             self.units,
@@ -96,10 +107,10 @@ class Draft:
         if fields and not self.is_given(meaning):
             self.fields[meaning] = (*self.having(meaning), *fields)
 
-    def ask(self, subject: str, choices: Mapping[str, Options], doubt: Doubt | None = None) -> None:
+    def ask(self, subject: str, choices: Mapping[str, Options], doubt: UnsupportedChoice | None = None) -> None:
         """Note a question, if there are several choices or a doubt. The caller takes the first choice."""
         if len(choices) > 1 or doubt:
-            self.questions.setdefault(subject, Question(subject, choices, doubt))
+            self.questions.setdefault(subject, Ambiguity(subject, choices, doubt))
 
     def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
         """Take the first of the choices, each of which has a field for some meanings, and ask about the others."""
@@ -121,7 +132,7 @@ class Draft:
         of_set = set_operations({*called.values()} - {"none"})
         self.is_set = bool(of_set)
         self.names |= {f: of_set[name] for f, name in called.items() if name in of_set}
-        for kind, others in (("read", READING), ("write", WRITING)):
+        for kind, others in (("read", READ_OPS), ("write", WRITE_OPS)):
             vague = [f for f in self.names if f.lower() in VAGUE[kind] and ("f", f) not in self.options]
             if len(vague) == 1 and others.isdisjoint(ours for f, ours in self.names.items() if f not in vague):
                 self.names[vague[0]] = kind
@@ -130,19 +141,25 @@ class Draft:
         """The meaning that the user gives to a word: for this operation, or else for all."""
         if not self.options:
             return None
-        keys = [f"{word(f)}:{said}", f"{self.names.get(f)}:{said}", *[said, said.strip('"'), f'"{said}"'] * anywhere]
+        keys = [
+            f"{option_token(f)}:{said}",
+            f"{self.names.get(f)}:{said}",
+            *[said, said.strip('"'), f'"{said}"'] * anywhere,
+        ]
         given = [key for key in keys if ("answers", key) in self.options]
         self.used.update(given)
         return self.options["answers", given[0]] if given else None
 
-    def meaning(self, said: str, meanings: Sequence[str], f: str = "", doubt: Doubt | None = None) -> str:
+    def meaning(self, said: str, meanings: Sequence[str], f: str = "", doubt: UnsupportedChoice | None = None) -> str:
         """The first meaning that a word may have, with a question about the others. With `f`, only for that one."""
         if len(meanings) == 1 and not doubt:
             return meanings[0]
-        key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
+        key, subject = (
+            (f"{option_token(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
+        )
         of_all = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
         subject = {ALL: of_all, ECHO: f"why {f} returns its input"}.get(said, subject)
         choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
         only_excuses = [*meanings] == ["false", "info"] and not doubt  # an unknown outcome allows a refusal too
-        self.questions.setdefault(subject, Question(subject, choices, doubt, only_excuses))
+        self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_excuses))
         return meanings[0]

@@ -7,11 +7,11 @@ An operation of unknown outcome proves nothing, so a history whose errors are al
 from collections.abc import Sequence
 from typing import Final
 
-from ...reading import MEANINGS, OTHER, OWN, Question, word
+from ...field_mapping import MEANINGS, OTHER, OWN, Ambiguity, option_token
 from ..error_texts import is_lost, is_silent_on_key
-from ..vocabulary import CHANGING, READING, TAKING, UNSPECIFIC, is_known_word, stems
-from .draft import Draft
-from .survey import TESTING
+from ..vocabulary import MUTATING_OPS, READ_OPS, TAKING, UNSPECIFIC, is_known_word, stems
+from .draft import MappingBuilder
+from .response_index import TESTING
 
 _NAMED: Final = 4
 """With more doubtful errors of one operation, an option names them all as `<other>`."""
@@ -26,13 +26,13 @@ def answers_in(error: object, kind: str) -> Sequence[str]:
     """The answers that this error of such an operation may stand for."""
     if is_lost(error) or (is_known_word(error) and not is_unspecific(error)):
         return []
-    if kind in READING - {"generate", "size"}:
+    if kind in READ_OPS - {"generate", "size"}:
         return [*["absent"] * (not is_silent_on_key(error)), *["fail"] * (kind in TAKING)]
     if kind in TESTING and not is_silent_on_key(error):
         return ["fail", "false"]
     if kind == "delete" and not is_silent_on_key(error):
         return ["fail", "absent"]
-    return ["fail"] if kind in CHANGING | {"txn", OWN} else []
+    return ["fail"] if kind in MUTATING_OPS | {"txn", OWN} else []
 
 
 class DoubtfulErrors:
@@ -42,7 +42,7 @@ class DoubtfulErrors:
     any of them, and a thousand different messages need no more readings than one.
     """
 
-    def __init__(self, draft: Draft) -> None:
+    def __init__(self, draft: MappingBuilder) -> None:
         self.draft = draft
         self.meanings: dict[str, dict[str, Sequence[str]]] = {}
 
@@ -58,7 +58,7 @@ class DoubtfulErrors:
         entries: dict[str, Sequence[str]] = {}
         for f, errors in self.meanings.items():
             named = errors if len(errors) <= _NAMED else {OTHER: max(errors.values(), key=len)}
-            entries |= {f"{word(f)}:{said}": meanings for said, meanings in named.items()}
+            entries |= {f"{option_token(f)}:{said}": meanings for said, meanings in named.items()}
         choices = {}
         for place in range(max(map(len, entries.values()), default=0)):
             options = {("answers", key): meanings[min(place, len(meanings) - 1)] for key, meanings in entries.items()}
@@ -67,8 +67,8 @@ class DoubtfulErrors:
         if len(choices) > 1:
             # `fail` of a read drops it, as `info` does. Of a change, it says more.
             firsts = ((f, meanings[0]) for f, errors in self.meanings.items() for meanings in errors.values())
-            only_adds = all(first == "info" or self.draft.names.get(f) in READING - TAKING for f, first in firsts)
-            self.draft.questions[self._subject()] = Question(self._subject(), choices, only_adds=only_adds)
+            only_adds = all(first == "info" or self.draft.names.get(f) in READ_OPS - TAKING for f, first in firsts)
+            self.draft.questions[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
 
     def _subject(self) -> str:
         first, *others = sorted({said for errors in self.meanings.values() for said in errors})

@@ -5,15 +5,15 @@ from functools import cache
 from itertools import product
 from typing import Any, Final, NamedTuple
 
-from ...reading import word
-from ..field_names import named, stem, suggested
-from ..notations.times import is_time
-from ..rows.table import picked
+from ...field_mapping import option_token
+from ..field_names import candidate_meanings, named, stem
+from ..parsers.times import is_time
+from ..rows.table import values_at
 from ..vocabulary import CONNECT_ERROR, NEMESIS, known_meaning
+from .hints import invokes
 from .intervals import Intervals
 from .pairing import Pairing
 from .rules import first
-from .signs import invokes
 
 SAMPLE: Final = 1000
 """How many records show the structure of a file."""
@@ -34,9 +34,9 @@ class Events(Intervals):
             if opening is None or events is None:
                 continue
             opens = [types.column[row] in opening.words for row in events]
-            if Pairing(self, field, events, opens, picked(f, events), is_sure=opening.is_sure).choose():
+            if Pairing(self, field, events, opens, values_at(f, events), is_sure=opening.is_sure).choose():
                 draft.give("type", *types.names)
-                draft.invocations = tuple(map(word, opening.words))
+                draft.invocations = tuple(map(option_token, opening.words))
                 self._order(events)
                 return True
         return False
@@ -44,16 +44,18 @@ class Events(Intervals):
     def _order(self, rows: Sequence[int]) -> None:
         """Find the index and the time of events. A field that contradicts the order of the lines is never ignored."""
         draft, times = self.draft, cache(lambda field: self.times(field, rows))
-        who = picked(self.table.joined(draft.having("id") or draft.having("client")), rows)
+        who = values_at(self.table.joined(draft.having("id") or draft.having("client")), rows)
         draft.give("index", *self.candidates("index", lambda each: len({*times(each)}) == len(rows))[:1])
         free = draft.free(self.columns)
         known = self.candidates("time", lambda each: any(map(is_time, self.columns[each])))
-        calls, ends = ([f for f in named(m, free) if len(suggested(f)) == 1 and times(f)] for m in ("call", "return"))
+        calls, ends = (
+            [f for f in named(m, free) if len(candidate_meanings(f)) == 1 and times(f)] for m in ("call", "return")
+        )
         known.sort(key=lambda each: -len({*times(each)}))
         known = known or [*map("+".join, product(calls, ends))]
 
         def reorders(field: str) -> bool:
-            moments, last = times(field) if suggested(field).keys() <= {"time"} else [], dict[Any, Any]()
+            moments, last = times(field) if candidate_meanings(field).keys() <= {"time"} else [], dict[Any, Any]()
             if None in moments or moments == sorted(moments):
                 return False
             for client, moment in zip(who, moments, strict=True):
@@ -83,8 +85,8 @@ class _TypeField:
         alike = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
         self.names = self.draft.having("type") or [*dict.fromkeys((field, *alike))]
         self.column = search.table.first(self.names)
-        self.said = dict.fromkeys(each for each in picked(self.column, rows) if each not in (None, CONNECT_ERROR))
-        self.is_named = self.draft.is_given("type") or "type" in suggested(field)
+        self.said = dict.fromkeys(each for each in values_at(self.column, rows) if each not in (None, CONNECT_ERROR))
+        self.is_named = self.draft.is_given("type") or "type" in candidate_meanings(field)
         self.is_sure = self.draft.is_given("type") or (by_word and self.is_named)
 
     def opening(self) -> _Opening | None:
@@ -112,20 +114,20 @@ def _only_completions(types: _TypeField) -> _Opening | None:
 
 def _first_word(types: _TypeField) -> _Opening | None:
     """`dir=>` and `dir=<`. Where no known word was found, the first event is an invocation."""
-    is_so = not types.by_word and (types.is_named or not suggested(types.field))
+    is_so = not types.by_word and (types.is_named or not candidate_meanings(types.field))
     return _Opening([*types.said][:1], types.is_sure) if is_so else None
 
 
 def _known_words(types: _TypeField) -> _Opening | None:
     """`event=call`, or the word of `--answers ask=invoke`."""
     given = [said for (_, said), meaning in types.draft.options.items() if meaning == "invoke"]
-    words = [each for each in types.said if (word(each) in given if given else invokes(each))]
+    words = [each for each in types.said if (option_token(each) in given if given else invokes(each))]
     return _Opening(words, types.is_sure) if words else None
 
 
 def _first_of_two_words(types: _TypeField) -> _Opening | None:
     """`phase=B` and `phase=E`. Under a known name, this wins against two fields that only look like times."""
-    is_so = types.is_sure and "outcome" not in suggested(types.field) and len(types.said) == 2
+    is_so = types.is_sure and "outcome" not in candidate_meanings(types.field) and len(types.said) == 2
     return _Opening([*types.said][:1], is_sure=False) if is_so else None
 
 

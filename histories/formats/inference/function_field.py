@@ -3,17 +3,17 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from ...reading import OWN_MODEL
-from ..application.urls import holds_urls
-from ..field_names import OFFICIAL, stem, suggested
+from ...field_mapping import OWN_MODEL
+from ..field_names import OFFICIAL, candidate_meanings, stem
+from ..mapping.urls import holds_urls
 from ..vocabulary import OPERATIONS, known_meaning, operation
-from .draft import Draft
+from .draft import MappingBuilder
 from .events import SAMPLE
+from .hints import invokes, types
 from .rules import any_holds
-from .signs import invokes, types
 
 
-def infer_function_field(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
+def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[Any]]) -> None:
     """Give the meaning `f` to the best field, and to its kin in other maps."""
     candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
     fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
@@ -30,8 +30,8 @@ def infer_function_field(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> 
 class _Candidate:
     """A field with its distinct values. `known` counts those that are names of known operations."""
 
-    def __init__(self, draft: Draft, field: str, column: Sequence[Any]) -> None:
-        self.field, self.rank = field, suggested(field).get("f")
+    def __init__(self, draft: MappingBuilder, field: str, column: Sequence[Any]) -> None:
+        self.field, self.rank = field, candidate_meanings(field).get("f")
         self.said = {*column[: SAMPLE if self.rank is None else None]} - {None}
         may_be_names = self.rank is not None or len(self.said) <= 20
         self.texts = [each for each in self.said if isinstance(each, str) and may_be_names]
@@ -52,7 +52,9 @@ def _named_like_operations(candidate: _Candidate) -> bool:
 
 def _mostly_known_operations(candidate: _Candidate) -> bool:
     """`did=write`, `did=read`: at least half of the values are known operations."""
-    return 2 * candidate.known >= len(candidate.said) > 1 and (candidate.known > 1 or not suggested(candidate.field))
+    return 2 * candidate.known >= len(candidate.said) > 1 and (
+        candidate.known > 1 or not candidate_meanings(candidate.field)
+    )
 
 
 RULES: Final = (_named_like_operations, _mostly_known_operations)

@@ -3,14 +3,14 @@
 from dataclasses import replace
 from typing import Final
 
-from . import accounting, argument_lists, conditions, qualifiers, retries, unnamed_values, values
-from .glance import Glance
+from . import argument_lists, conditions, qualifiers, retries, unknown_fields, unnamed_values, values
+from .preview import FilePreview
 from .rules import any_holds
 
 RULES: Final = (
-    accounting.guess_unknown_field,
-    accounting.guess_named_field_of_jepsen,
-    accounting.guess_lacking_field_of_jepsen,
+    unknown_fields.guess_unknown_field,
+    unknown_fields.guess_named_field_of_jepsen,
+    unknown_fields.guess_lacking_field_of_jepsen,
     argument_lists.guess_keys_in_arguments,
     values.guess_answers_in_inputs,
     conditions.guess_tags,
@@ -22,7 +22,7 @@ RULES: Final = (
 )
 
 
-def needs_inference(glance: Glance, records: int) -> bool:
+def needs_inference(glance: FilePreview, records: int) -> bool:
     """Whether any guess holds for this file of so many records."""
-    unused = [field for field in glance.unused if not accounting.is_inert(glance, field, records)]
+    unused = [field for field in glance.unused if not unknown_fields.is_inert(glance, field, records)]
     return any_holds(RULES, replace(glance, unused=unused))

@@ -3,18 +3,20 @@
 from collections.abc import Collection
 from typing import Final
 
-from ...reading import Doubt, field_option
-from ..application.urls import Url, holds_urls, objects_in, parse
-from ..field_names import CIRCUMSTANCES, HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, TAGS, stem
-from ..vocabulary import CHANGING, OF_HASHES, stems, words
+from ...field_mapping import UnsupportedChoice, field_option
+from ..field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, TAGS, stem
+from ..mapping.urls import Url, holds_urls, objects_in, parse
+from ..vocabulary import MUTATING_OPS, OF_HASHES, stems, words
+from .hints import types
 from .intervals import overlap
 from .sample import Field, Sample
-from .signs import types
 
-_SETTINGS: Final = HARMLESS | CIRCUMSTANCES | words("consistent quorum sync wait w dw pw refresh pretty token node")
+_SETTINGS: Final = (
+    IGNORABLE_FIELDS | CIRCUMSTANCES | words("consistent quorum sync wait w dw pw refresh pretty token node")
+)
 """Parameters of a request that do not change what it does to the object."""
 
-_IN_URL: Final = Doubt("a key, a value or a condition", "record it in a separate field")
+_IN_URL: Final = UnsupportedChoice("a key, a value or a condition", "record it in a separate field")
 
 
 def infer_identities(sample: Sample) -> None:
@@ -82,7 +84,7 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
     for field in () if draft.is_given("key") else keys or sample.free("key"):
         urls, paths = _urls_in(field), {url.path for url in _urls_in(field)}
         parts = {name for url in urls for name in url.others if stem(name) in TAGS}
-        parts |= {name for url in _urls_in(field, CHANGING) for name in url.others if stem(name) not in _SETTINGS}
+        parts |= {name for url in _urls_in(field, MUTATING_OPS) for name in url.others if stem(name) not in _SETTINGS}
         parts |= {url.path for url in urls if url.ends_with_operation and url.path.rpartition("/")[0] in paths}
         if parts:
             meaning = "key" if keys else "none"

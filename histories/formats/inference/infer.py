@@ -2,32 +2,32 @@
 
 from typing import TYPE_CHECKING
 
+from ...field_mapping import NO_OPTIONS, FieldMapping, Options
 from ...history import History
-from ...reading import NO_OPTIONS, Options, Reading
-from .answers import infer_answers
-from .draft import Draft
+from .draft import MappingBuilder
+from .responses import infer_answers
 
 if TYPE_CHECKING:
     from ..rows.table import Table
 
 
-def infer(records: "Table | History", options: Options = NO_OPTIONS) -> Reading:
+def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMapping:
     """The reading of records. A history comes from a format whose fields are known, so only its answers are open.
 
     Raises `HistoryError` with advice if the records allow no reading.
     """
     if isinstance(records, History):
-        draft = Draft(options, records.reading or Reading())
+        draft = MappingBuilder(options, records.reading or FieldMapping())
         infer_answers(draft, records)
         return draft.reading()
-    from ..application.operations import operations_of  # known formats need none of these modules
+    from ..mapping.operations import operations_of  # known formats need none of these modules
     from .fields import infer_fields
     from .layout import infer_layout
     from .outcomes import infer_outcomes
     from .rounding import infer_rounding
     from .spellings import infer_spellings
 
-    draft = Draft(options, Reading(records=len(records.lines)))
+    draft = MappingBuilder(options, FieldMapping(records=len(records.lines)))
     for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
         step(draft, records)
     draft.is_jepsen = records.format == "jepsen" and draft.invocations == ("invoke",)

@@ -10,12 +10,12 @@ from typing import Any, Final, NamedTuple
 from splitbrain.errors import HistoryError
 from splitbrain.support.units import MILLISECOND
 
-from ...reading import field_option
-from ..field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
-from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, resolution, span, unit_of
-from ..rows.table import Table, picked
-from ..vocabulary import UNITS, known_meaning, normal, parts_of
-from .draft import Draft
+from ...field_mapping import field_option
+from ..field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, OFFICIAL, candidate_meanings, named, stem
+from ..parsers.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, resolution, span, unit_of
+from ..rows.table import Table, values_at
+from ..vocabulary import UNITS, known_meaning, normalize_name, parts_of
+from .draft import MappingBuilder
 from .rounding import MEASURED
 from .rules import Choices, first
 
@@ -23,7 +23,7 @@ from .rules import Choices, first
 class Intervals:
     """The search for the times of records, before it is known which of them belong to an operation."""
 
-    def __init__(self, draft: Draft, table: Table) -> None:
+    def __init__(self, draft: MappingBuilder, table: Table) -> None:
         self.draft, self.table = draft, table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
@@ -39,7 +39,7 @@ class Intervals:
 
     def times(self, field: str, rows: Sequence[int]) -> list[Any]:
         """The times in a field, in their own unit; none if it holds something else."""
-        values = [None if never_came(each) else each for each in picked(self.table.column(field), rows)]
+        values = [None if never_came(each) else each for each in values_at(self.table.column(field), rows)]
         try:
             return [each if type(each) in (int, float, type(None)) else nanoseconds(each, 1) for each in values]
         except HistoryError:
@@ -58,21 +58,21 @@ class Intervals:
 
     def _timed(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
         """The client, the time and the duration of each operation that ended."""
-        cells = zip(clients, *(picked(self.table.column(each), rows) for each in fields), strict=True)
+        cells = zip(clients, *(values_at(self.table.column(each), rows) for each in fields), strict=True)
         return [each for each in cells if not any(map(never_came, each[1:]))]
 
     def is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
         """Whether clients do one thing at a time, if a time is the call or the return."""
         ((clock, stamp), (_, took)), timed = fields.items(), self._timed(fields.values(), rows, clients)
-        unit = normal(stamp)[1] or unit_of([each[1] for each in timed])
-        units = {clock: unit, "duration": normal(took)[1] or unit} | self.draft.units
+        unit = normalize_name(stamp)[1] or unit_of([each[1] for each in timed])
+        units = {clock: unit, "duration": normalize_name(took)[1] or unit} | self.draft.units
         return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
 
     def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
         """Find the units of the times. Where a duration is added to a time, the verdict depends on them."""
         draft = self.draft
         fields = {each: draft.having(each)[0] for each in ("time", "call", "return", "duration") if draft.having(each)}
-        stated = {meaning: draft.units.get(meaning) or normal(field)[1] for meaning, field in fields.items()}
+        stated = {meaning: draft.units.get(meaning) or normalize_name(field)[1] for meaning, field in fields.items()}
         clocks = [meaning for meaning in fields if meaning != "duration"]
         usual = next(filter(None, map(stated.get, clocks)), "") or self._unit_by_size([fields[each] for each in clocks])
         draft.units = {meaning: unit or usual for meaning, unit in stated.items()}
@@ -107,10 +107,10 @@ class _TimeFields:
 
     def __init__(self, search: Intervals, rows: Sequence[int], *, by_name: bool) -> None:
         self.search, self.draft, self.rows, self.by_name = search, search.draft, rows, by_name
-        self.values = cache(lambda field: picked(search.table.column(field), rows))
+        self.values = cache(lambda field: values_at(search.table.column(field), rows))
         self.times = cache(lambda field: search.times(field, rows))
         varied = search.candidates("client", lambda field: len({*self.values(field)}) > 1 or stem(field) in OFFICIAL)
-        self.clients = picked(search.table.first(varied[:1]), rows)
+        self.clients = values_at(search.table.first(varied[:1]), rows)
         self.calls = search.candidates("call", self.may_be_call)
         self.ends = search.candidates("return", lambda field: not self._holds_status_codes(field))
 
@@ -124,14 +124,18 @@ class _TimeFields:
     def clocks(self) -> list[str]:
         """The fields that hold times, and whose names say nothing else."""
         free = self.draft.free(self.search.columns)
-        clocks = [f for f in free if suggested(f).keys() <= {"time", "call", "return"} and stem(f) not in HARMLESS]
+        clocks = [
+            f
+            for f in free
+            if candidate_meanings(f).keys() <= {"time", "call", "return"} and stem(f) not in IGNORABLE_FIELDS
+        ]
         return [field for field in clocks if CIRCUMSTANCES.isdisjoint(parts_of(field)) and self.times(field)]
 
     @cached_property
     def durations(self) -> list[str]:
         """The fields that are named like durations, or else those whose names only give a unit."""
         found = named("duration", self.draft.free(self.search.columns))
-        found = found or [field for field in self.clocks if normal(field)[1] and not suggested(field)]
+        found = found or [field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)]
         return self.draft.having("duration") or [field for field in found if any(map(is_time, self.values(field)))]
 
     def may_be_call(self, field: str) -> bool:
@@ -187,7 +191,7 @@ def _unnamed_clocks(found: _TimeFields) -> Choices:
     if found.draft.having("duration"):
         return None
     recorded = named("duration", found.durations)
-    clocks = [field for field in found.clocks if not (recorded and "time" in suggested(field))]
+    clocks = [field for field in found.clocks if not (recorded and "time" in candidate_meanings(field))]
     pairs = found.intervals(found.calls or filter(found.may_be_call, clocks), found.sure_ends or clocks)
     if recorded:
         pairs = [(a, b) for a, b in pairs if _measure(found.times(a), found.times(b), found.values(recorded[0]))]
@@ -236,7 +240,7 @@ def _as_choices(pairs: Iterable[tuple[str, str]]) -> Choices:
 
 
 def _has_one_meaning(field: str) -> bool:
-    return len(suggested(field)) == 1 or stem(field) in OFFICIAL
+    return len(candidate_meanings(field)) == 1 or stem(field) in OFFICIAL
 
 
 class _Units(NamedTuple):

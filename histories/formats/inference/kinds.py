@@ -3,12 +3,12 @@
 from typing import Any, Final
 
 from ..vocabulary import is_blank
+from .hints import types
+from .response_index import ResponseIndex, known_text
 from .rules import Meanings, first
-from .signs import types
-from .survey import Survey, known_text
 
 
-def rename_by_company(survey: Survey) -> None:
+def rename_by_company(survey: ResponseIndex) -> None:
     """Names such as `pop` and `insert` depend on the operations beside them. Each rule sees the earlier results."""
     for rule in COMPANY_RULES:
         for f in survey.names:
@@ -17,13 +17,13 @@ def rename_by_company(survey: Survey) -> None:
     survey.kinds = {*survey.names.values()}
 
 
-def rename_by_answers(survey: Survey, f: str) -> None:
+def rename_by_answers(survey: ResponseIndex, f: str) -> None:
     """A change may answer the value that it replaced."""
     if kinds := first(ANSWER_RULES, survey, f):
         survey.rename(f, *kinds)
 
 
-def _pop(survey: Survey, f: str) -> Meanings:
+def _pop(survey: ResponseIndex, f: str) -> Meanings:
     """`pop` beside `push` is of a stack or of a queue. Beside `enqueue` it is of a queue."""
     if survey.names[f] != "pop":
         return None
@@ -32,17 +32,17 @@ def _pop(survey: Survey, f: str) -> Meanings:
     return ["dequeue" if "enqueue" in survey.kinds else "pop"]
 
 
-def _take(survey: Survey, f: str) -> Meanings:
+def _take(survey: ResponseIndex, f: str) -> Meanings:
     """`take` beside `put` is a dequeue, as in Java."""
     return ["dequeue"] if survey.names[f] == "take" and survey.kinds & {"put", "enqueue"} else None
 
 
-def _beside_dequeue(survey: Survey, f: str) -> Meanings:
+def _beside_dequeue(survey: ResponseIndex, f: str) -> Meanings:
     """`add`, `put` or `push` beside a dequeue is an enqueue."""
     return ["enqueue"] if survey.names[f] in ("push", "put", "add") and survey.named({"dequeue"}) else None
 
 
-def _insert(survey: Survey, f: str) -> Meanings:
+def _insert(survey: ResponseIndex, f: str) -> Meanings:
     """`insert` adds to a set if reads answer lists. Else it writes, perhaps only if the key is missing."""
     if survey.names[f] != "insert":
         return None
@@ -54,7 +54,7 @@ def _insert(survey: Survey, f: str) -> Meanings:
     return ["write", "create"] if len(survey.distinct(keys)) < len(keys) else ["write"]
 
 
-def _add_of_memcached(survey: Survey, f: str) -> Meanings:
+def _add_of_memcached(survey: ResponseIndex, f: str) -> Meanings:
     """`add → STORED` or `NOT_STORED` writes only if the key is missing.
 
     No model has that beside `incr`. There, adds that were all refused stay failures, so that the rest is judged.
@@ -67,14 +67,14 @@ def _add_of_memcached(survey: Survey, f: str) -> Meanings:
 COMPANY_RULES: Final = (_pop, _take, _beside_dequeue, _insert, _add_of_memcached)
 
 
-def _told(survey: Survey, f: str) -> set[Any]:
+def _told(survey: ResponseIndex, f: str) -> set[Any]:
     """The answers of a change that may be values of the object: no truths, and no known words."""
     if survey.has_lists or survey.names[f] not in ("write", "put", "delete", "cas", "inc", "add"):
         return set()
     return {each for each in survey.said[f] - {None} if type(each) is not bool and not known_text(each)}
 
 
-def _exchange_that_answers_truths(survey: Survey, f: str) -> Meanings:
+def _exchange_that_answers_truths(survey: ResponseIndex, f: str) -> Meanings:
     """`compare-exchange → true` is a cas."""
     answered = types(survey.said[f] - {None})
     if survey.names[f] != "compare-exchange" or not answered <= {bool}:
@@ -82,7 +82,7 @@ def _exchange_that_answers_truths(survey: Survey, f: str) -> Meanings:
     return ["cas"] if answered else ["compare-exchange", "cas"]
 
 
-def _sum_before_the_addition(survey: Survey, f: str) -> Meanings:
+def _sum_before_the_addition(survey: ResponseIndex, f: str) -> Meanings:
     """`inc → 0`, on a counter that only grows, may be the sum before the addition."""
     if not survey.is_sum(f) or "decr" in survey.kinds or 0 not in _told(survey, f):
         return None
@@ -90,7 +90,7 @@ def _sum_before_the_addition(survey: Survey, f: str) -> Meanings:
     return [survey.names[f], "fetch-add"] if grows else [survey.names[f]]
 
 
-def _write_that_answers_written_values(survey: Survey, f: str) -> Meanings:
+def _write_that_answers_written_values(survey: ResponseIndex, f: str) -> Meanings:
     """`put b → a` may tell the value that it replaced. One or two numbers are more likely codes."""
     kind = survey.names[f]
     told = _told(survey, f) if kind in ("write", "put") else set()
@@ -100,7 +100,7 @@ def _write_that_answers_written_values(survey: Survey, f: str) -> Meanings:
     return [kind, "exchange"] if are_values else [kind]
 
 
-def _previous_value_as_in_java(survey: Survey, f: str) -> Meanings:
+def _previous_value_as_in_java(survey: ResponseIndex, f: str) -> Meanings:
     """`remove → 5`, or `put → null` beside `put → 5`, may tell the old value. Such a delete exchanges it for null."""
     kind = survey.names[f]
     told = _told(survey, f) - {0, 1} if kind in ("write", "put", "delete") else set()
@@ -116,7 +116,7 @@ def _previous_value_as_in_java(survey: Survey, f: str) -> Meanings:
     return [kind, "exchange"] if may_be_values and survey.inputs(f) == {None} else None
 
 
-def _cas_of_bits(survey: Survey, f: str) -> Meanings:
+def _cas_of_bits(survey: ResponseIndex, f: str) -> Meanings:
     """`cas [0, 1] → 0` is a refusal or the old value, where the register holds 0 and 1."""
     if survey.names[f] != "cas" or 0 not in (told := _told(survey, f)):
         return None
@@ -124,7 +124,7 @@ def _cas_of_bits(survey: Survey, f: str) -> Meanings:
     return ["cas", "compare-exchange"] if told <= {0, 1} & held else None
 
 
-def _cas_that_answers_values(survey: Survey, f: str) -> Meanings:
+def _cas_that_answers_values(survey: ResponseIndex, f: str) -> Meanings:
     """`cas [3, 4] → 3` tells the old value, unless all that succeed answer the new one."""
     told = _told(survey, f) if survey.names[f] == "cas" else set()
     if not (told - {0, 1} and told & survey.written) or bool in types(survey.said[f]):

@@ -6,12 +6,12 @@ from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
-from ..application.layout import functions_of
-from ..field_names import named, suggested
-from ..notations.times import is_time
-from ..rows.table import Table, picked
-from ..vocabulary import UNITS, normal
-from .draft import Draft
+from ..field_names import candidate_meanings, named
+from ..mapping.layout import functions_of
+from ..parsers.times import is_time
+from ..rows.table import Table, values_at
+from ..vocabulary import UNITS, normalize_name
+from .draft import MappingBuilder
 from .events import SAMPLE, Events
 from .function_field import infer_function_field
 
@@ -19,8 +19,8 @@ _TIMES: Final = frozenset(("time", "call", "return", "duration"))
 _WRITE_TIMES: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
-def infer_layout(draft: Draft, table: Table) -> None:
-    """Decide all that `application.layout` needs. Raises `HistoryError` with advice if the records are no history."""
+def infer_layout(draft: MappingBuilder, table: Table) -> None:
+    """Decide all that `mapping.layout` needs. Raises `HistoryError` with advice if the records are no history."""
     if table.source.torn and not table.lines:
         raise table.source.torn
     take_options(draft, table)
@@ -47,14 +47,16 @@ def infer_layout(draft: Draft, table: Table) -> None:
     raise NoTimesError(error.reason, error.path)
 
 
-def require_readable_times(draft: Draft, table: Table) -> None:
+def require_readable_times(draft: MappingBuilder, table: Table) -> None:
     """Raises `HistoryError` if times are lacking, and a field such as `started_at` has some that cannot be read.
 
     Events have the order of their lines, and a single clock orders nothing. These only get a warning.
     """
     _refuse_days(draft, table)
     found = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
-    names = [each for each in draft.free(table.raw) if suggested(each) and suggested(each).keys() <= _TIMES]
+    names = [
+        each for each in draft.free(table.raw) if candidate_meanings(each) and candidate_meanings(each).keys() <= _TIMES
+    ]
     for field in () if found else names:
         cells = enumerate(table.column(field)[:SAMPLE])
         for row, cell in ((row, cell) for row, cell in cells if re.search(r"\d", str(cell)) and not is_time(cell)):
@@ -65,10 +67,10 @@ def require_readable_times(draft: Draft, table: Table) -> None:
             break
 
 
-def _refuse_days(draft: Draft, table: Table) -> None:
+def _refuse_days(draft: MappingBuilder, table: Table) -> None:
     """A spreadsheet saves a date as days, such as 46085.41667. As seconds, all operations would seem to overlap."""
     clocks, durations = draft.having("call", "return"), table.first(draft.having("duration"))[:SAMPLE]
-    if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normal(clocks[0])[1]:
+    if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normalize_name(clocks[0])[1]:
         return
     days = table.column(clocks[0])[:SAMPLE]
     if len(days) > 2 and all(type(each) is float and 40_000 < each < 60_000 for each in days):
@@ -81,9 +83,9 @@ def _refuse_days(draft: Draft, table: Table) -> None:
 
 def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
     """Raises `HistoryError` for the first cell that keeps a field such as `start` from holding the times."""
-    if len(suggested(field)) > 1:
+    if len(candidate_meanings(field)) > 1:
         return
-    cells = dict(zip(rows, picked(table.column(field), rows), strict=True))
+    cells = dict(zip(rows, values_at(table.column(field), rows), strict=True))
     for row, cell in cells.items():
         if cell and not is_time(cell):
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
@@ -93,7 +95,7 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
         raise table.blame(empty[0], f"`{field}` is empty: record the operation's start time")
 
 
-def take_options(draft: Draft, table: Table) -> None:
+def take_options(draft: MappingBuilder, table: Table) -> None:
     """Give the meanings that the user has named. Raises `HistoryError` for a field that no record has."""
     for (flag, name), text in draft.options.items():
         if flag not in ("fields", "none"):
@@ -103,10 +105,14 @@ def take_options(draft: Draft, table: Table) -> None:
             text, _, draft.units[meaning] = text.rpartition(":")
         draft.fields.setdefault(meaning, ())
         for field in [text] if text in table else filter(None, text.split("+")):
-            alike = [field] if field in table else [f for f in table.raw if normal(f) == (normal(field)[0], "")]
+            alike = (
+                [field]
+                if field in table
+                else [f for f in table.raw if normalize_name(f) == (normalize_name(field)[0], "")]
+            )
             if not alike:
                 why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
                 raise HistoryError(why, table.source.path)
-            if field not in table and normal(field)[1]:  # `duration=latency_ms` adds a unit to `latency`
-                draft.units[meaning] = normal(field)[1]
+            if field not in table and normalize_name(field)[1]:  # `duration=latency_ms` adds a unit to `latency`
+                draft.units[meaning] = normalize_name(field)[1]
             draft.fields[meaning] += (alike[0],)

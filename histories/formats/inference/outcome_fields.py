@@ -2,14 +2,14 @@
 
 from typing import Final
 
-from ...reading import Question, field_option
-from ..application.cells import failure_in
-from ..field_names import BY_PART, named, suggested
-from ..vocabulary import CHANGING, READING, REFUSABLE, known_meaning
+from ...field_mapping import Ambiguity, field_option
+from ..field_names import BY_PART, candidate_meanings, named
+from ..mapping.cells import failure_in
+from ..vocabulary import MUTATING_OPS, READ_OPS, REFUSABLE, known_meaning
+from .hints import types
+from .response_index import TESTING
 from .rules import first
 from .sample import Field, Sample
-from .signs import types
-from .survey import TESTING
 from .unnamed_outcomes import is_surely_outcome
 
 _VAGUE: Final = ("state", "type", "kind", "event", "msg", "message", "op", "action")
@@ -26,7 +26,9 @@ def infer_outcome_fields(sample: Sample) -> None:
         if _holds_outcomes(sample, field):
             draft.give("outcome", field.name)
     errors = sample.free("error")
-    sample.give("error", (f for f in errors if suggested(f.name)["error"] < BY_PART or True not in f.answers()))
+    sample.give(
+        "error", (f for f in errors if candidate_meanings(f.name)["error"] < BY_PART or True not in f.answers())
+    )
     remarks = [] if draft.having("outcome", "error") or sample.has_outcomes() else sample.free("remark")
     sample.give("remark", (f for f in remarks if len({not failure_in(v) for v in sample.table.column(f.name)}) > 1))
 
@@ -44,7 +46,7 @@ def refusals_in_a_flag(sample: Sample) -> None:
             "a failure": field_option("swapped"),
             "the condition did not hold": field_option("swapped", flag.name),
         }
-        draft.questions[subject] = Question(subject, choices, only_adds=True)
+        draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
 
 
 def _omits_refusals(sample: Sample, field: Field) -> bool:
@@ -56,7 +58,7 @@ def _omits_refusals(sample: Sample, field: Field) -> bool:
 def _give_flag(sample: Sample, meaning: str) -> None:
     given = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
     given = [field for field in given if not _omits_refusals(sample, sample.field(field))]
-    sample.draft.give("outcome", *(field for field in given if "output" not in suggested(field)))
+    sample.draft.give("outcome", *(field for field in given if "output" not in candidate_meanings(field)))
     flags = [each for each in sample.free(meaning) if each.answers() and each.answers() <= {False, True}]
     flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]
     if meaning != "swapped" or "cas" in sample.present:
@@ -75,7 +77,7 @@ class _Candidate:
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field = sample, field
-        self.said, self.read = field.answers(), field.answers(READING)
+        self.said, self.read = field.answers(), field.answers(READ_OPS)
         self.known = {*map(known_meaning, self.said)}
         self.others = [each for each in sample.free() if each is not field]
         self.rivals = [each for each in self.others if each.suggests("output", "value")]
@@ -91,7 +93,7 @@ def _lists(candidate: _Candidate) -> bool | None:
 def _vague_name(candidate: _Candidate) -> bool | None:
     """`state=leader`: under a name with many uses, the field needs a word for success."""
     field = candidate.field
-    if field.stem not in _VAGUE and suggested(field.name).get("outcome") != BY_PART:
+    if field.stem not in _VAGUE and candidate_meanings(field.name).get("outcome") != BY_PART:
         return None
     has_zero = 0 in candidate.said and field.stem.endswith(("code", "status"))
     return "ok" in candidate.known or has_zero or is_surely_outcome(candidate.sample, field)
@@ -103,7 +105,7 @@ STATUS_RULES: Final = (_lists, _vague_name)
 
 def _written_values(candidate: _Candidate) -> bool | None:
     """`read result=done` after `write done` is an answer."""
-    inputs = (each.inputs(CHANGING) for each in candidate.others if each.suggests("input", "value", "new"))
+    inputs = (each.inputs(MUTATING_OPS) for each in candidate.others if each.suggests("input", "value", "new"))
     return False if any(candidate.said & each - {True} for each in inputs) else None
 
 
@@ -117,7 +119,7 @@ def _unknown_words(candidate: _Candidate) -> bool | None:
     if None not in candidate.known:
         return None
     are_few = types(candidate.said) == {str} and 0 < len(candidate.read) <= 3
-    return are_few and any(each.answers(READING) - candidate.read for each in candidate.rivals)
+    return are_few and any(each.answers(READ_OPS) - candidate.read for each in candidate.rivals)
 
 
 def _known_words(candidate: _Candidate) -> bool | None:
@@ -135,7 +137,7 @@ def _http_codes(candidate: _Candidate) -> bool | None:
 
 def _success_of_reads_and_changes(candidate: _Candidate) -> bool | None:
     """`read result=true value=5`, where changes have the field too."""
-    is_shared = candidate.read and candidate.field.answers(CHANGING)
+    is_shared = candidate.read and candidate.field.answers(MUTATING_OPS)
     if candidate.sample.draft.is_set:  # there, `contains result=true value=5` has its element in `value`
         return None
     return True if is_shared and candidate.rivals and candidate.said & {True, 200} else None

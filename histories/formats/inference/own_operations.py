@@ -3,25 +3,25 @@
 from collections.abc import Sequence
 from typing import Final
 
+from ...field_mapping import ALL, Ambiguity, UnsupportedChoice, field_option, option_token
 from ...history import History
-from ...reading import ALL, Doubt, Question, field_option, word
-from ..application.answers import Answers
-from ..application.cells import PARTS
 from ..error_texts import is_lost
-from ..field_names import HARMLESS
+from ..field_names import IGNORABLE_FIELDS
+from ..mapping.cells import PARTS
+from ..mapping.responses import Answers
 from ..vocabulary import known_meaning, words
-from .accounting import account_for_the_rest
-from .draft import Draft
+from .draft import MappingBuilder
+from .hints import types
 from .identities import infer_identities
 from .outcome_fields import infer_outcome_fields
 from .qualifiers import is_known
 from .retries import ask_about_retries
 from .sample import Field, Sample
-from .signs import types
+from .unknown_fields import account_for_the_rest
 
 _ARGUMENTS: Final = words("ttl size len length revision etag")
 """Names that say nothing to a bundled model, but may to another."""
-_FURTHER: Final = Doubt(
+_FURTHER: Final = UnsupportedChoice(
     "an argument or a response",
     "record all arguments in one field and the whole response in another, as lists or objects",
 )
@@ -34,7 +34,7 @@ def infer_own_fields(sample: Sample) -> None:
     account_for_the_rest(sample)
 
 
-def infer_own_answers(draft: Draft, history: History) -> None:
+def infer_own_answers(draft: MappingBuilder, history: History) -> None:
     """Answers stay as they are, unless the user gives them a meaning. One such as `timeout` is a question."""
     draft.name(history.columns.functions)
     answers = Answers(history, draft.reading())
@@ -43,15 +43,15 @@ def infer_own_answers(draft: Draft, history: History) -> None:
         found = answers.distinct(answers.of(f, answers.columns.output))
         if all(flag != "answers" for flag, _ in draft.options):
             found = {*filter(is_lost, found - answers.written)}
-        for said, value in sorted({ALL: None, **{word(v): v for v in found if type(v) is not tuple}}.items()):
+        for said, value in sorted({ALL: None, **{option_token(v): v for v in found if type(v) is not tuple}}.items()):
             if given := draft.given_meaning(f, said):
                 draft.answers.setdefault(f, {})[said] = given
             elif type(value) is str and value not in answers.written and not value.isdecimal() and is_lost(value):
-                lost.append(("answers", f"{word(f)}:{said}"))
+                lost.append(("answers", f"{option_token(f)}:{said}"))
     if lost:
         subject = f"what `{lost[0][1]}` means"
         choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
-        draft.questions[subject] = Question(subject, choices, only_excuses=True)
+        draft.questions[subject] = Ambiguity(subject, choices, only_excuses=True)
 
 
 def _users(sample: Sample, field: Field) -> set[str]:
@@ -121,7 +121,9 @@ def _other_fields(sample: Sample) -> None:
     for field in sample.free():
         users = _users(sample, field)
         is_everywhere = users == {*sample.functions}
-        is_remark = is_known(field) and (is_everywhere or field.stem in HARMLESS) and field.stem not in _ARGUMENTS
+        is_remark = (
+            is_known(field) and (is_everywhere or field.stem in IGNORABLE_FIELDS) and field.stem not in _ARGUMENTS
+        )
         if not users or is_remark:
             continue
         meanings = _open_meanings(sample, users)

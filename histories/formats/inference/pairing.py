@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from functools import cache
 from typing import Any, Final
 
-from ..field_names import HARMLESS, MACHINES, OFFICIAL, stem, suggested
-from ..rows.table import picked
+from ..field_names import IGNORABLE_FIELDS, MACHINES, OFFICIAL, candidate_meanings, stem
+from ..rows.table import values_at
 from .intervals import Intervals
 from .rules import first
 
@@ -18,7 +18,7 @@ class Pairing:
     ) -> None:
         self.search, self.draft, self.free = search, search.draft, search.draft.free(search.columns)
         self.type, self.opens, self.f, self.is_sure = type_, opens, f, is_sure
-        self.values = cache(lambda field: picked(search.table.joined(field.split("+")), rows))
+        self.values = cache(lambda field: values_at(search.table.joined(field.split("+")), rows))
         self.named = self._named_clients()
         self.ids = self._ids()
 
@@ -64,13 +64,15 @@ class Pairing:
 
     def _ids(self) -> list[str]:
         """The fields that pair the events, with a value of its own for each operation."""
-        fields = [field for field in self.free if suggested(field).keys() <= {"id", "index"}]
+        fields = [field for field in self.free if candidate_meanings(field).keys() <= {"id", "index"}]
         fields = [field for field in fields if self.pairs(field) and self.count(field) == sum(self.opens)]
         return self.search.candidates("id", fields.__contains__) or fields
 
     def unnamed_clients(self) -> list[str]:
         """The other fields that pair the events. An id is a client only if there is nothing else."""
-        fields = [f for f in self.free if suggested(f).keys() <= {"node", "id"} and stem(f) not in HARMLESS]
+        fields = [
+            f for f in self.free if candidate_meanings(f).keys() <= {"node", "id"} and stem(f) not in IGNORABLE_FIELDS
+        ]
         fields = [field for field in fields if self.pairs(field) and self.count(field) > 1]
         return [field for field in fields if field not in self.ids or (self.ids == [field] and not self.named)]
 

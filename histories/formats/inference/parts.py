@@ -3,12 +3,12 @@
 from itertools import permutations
 from typing import Final, TypeAlias
 
-from ..application.cells import PARTS
 from ..field_names import named
-from ..rows.table import picked
-from ..vocabulary import READING, WRITING
+from ..mapping.cells import PARTS
+from ..rows.table import values_at
+from ..vocabulary import READ_OPS, WRITE_OPS
+from .hints import types
 from .sample import Sample
-from .signs import types
 
 Choices: TypeAlias = list[dict[str, str]]
 
@@ -46,13 +46,13 @@ def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
     """Whether a field has all inputs as a list. The last try takes that field for the input, whatever its name."""
 
     def has_lists(field: str) -> bool:
-        cells = picked(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
+        cells = values_at(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
         return any(isinstance(each, list | tuple) for each, own in zip(cells, sample.kinds, strict=True) if own == kind)
 
     inputs = sample.draft.having("input", "value")
     field = next(filter(has_lists, (*inputs, *sample.draft.free(sample.leaves))), None)
     if field is not None and field not in inputs and is_last:
-        has_answers_too = not sample.read() and sample.field(field).answers(READING)
+        has_answers_too = not sample.read() and sample.field(field).answers(READ_OPS)
         sample.draft.give("value" if has_answers_too else "input", field)
     return field is not None
 
@@ -116,7 +116,7 @@ def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Ch
     """After `write 1`, a cas with 2 and 1 expects 1 and brings 2."""
     if candidates.kind != "cas" or len(candidates.lacking()) != 2:
         return choices
-    written, said = candidates.sample.field(*candidates.inputs).inputs(WRITING), candidates.said
+    written, said = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS), candidates.said
     return [each for each in choices if said[each["expected"]] & written and not said[each["new"]] & written] or choices
 
 

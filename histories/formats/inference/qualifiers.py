@@ -5,17 +5,17 @@ from collections import defaultdict
 from itertools import groupby
 from typing import Any, Final
 
-from ...reading import Doubt
-from ..field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transaction
-from ..vocabulary import CHANGING, known_meaning, words
-from .glance import Glance
+from ...field_mapping import UnsupportedChoice
+from ..field_names import IGNORABLE_FIELDS, LONGEST_GROUP, MACHINES, head, names_transaction
+from ..vocabulary import MUTATING_OPS, known_meaning, words
+from .preview import FilePreview
 from .rules import any_holds
 from .sample import Field, Sample
 
-CONDITION: Final = Doubt(
+CONDITION: Final = UnsupportedChoice(
     "a write condition", "map it to ifmatch or ifabsent with --fields, or record such writes as a cas"
 )
-TRANSACTION: Final = Doubt("a transaction id", "name it with --fields txn=FIELD")
+TRANSACTION: Final = UnsupportedChoice("a transaction id", "name it with --fields txn=FIELD")
 
 _ANNOTATIONS: Final = words("note notes comment comments remark remarks")
 _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(?![a-z])|expect|expir|condition|match"
@@ -23,7 +23,7 @@ _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(
 _LOCKING: Final = words("acquire release")
 
 
-def doubt_about(sample: Sample, field: Field) -> Doubt | None:
+def doubt_about(sample: Sample, field: Field) -> UnsupportedChoice | None:
     """The reason why the field cannot be passed over without a question, if there is one."""
     if "txn" in sample.present or any(map(sample.draft.is_given, field.meanings & {"outcome", "input", "value"})):
         return None
@@ -32,13 +32,17 @@ def doubt_about(sample: Sample, field: Field) -> Doubt | None:
 
 def is_known(field: Field) -> bool:
     """Whether the name says what the field is. It counts only where the values fit several meanings."""
-    is_named = field.stem in HARMLESS | MACHINES or head(field.name) in HARMLESS or known_meaning(field.stem) == "fail"
+    is_named = (
+        field.stem in IGNORABLE_FIELDS | MACHINES
+        or head(field.name) in IGNORABLE_FIELDS
+        or known_meaning(field.stem) == "fail"
+    )
     return is_named or field.is_circumstance or field.suggests("node", "client", "remark", "id", "index", "time")
 
 
 def _only_writes_have(sample: Sample, field: Field) -> bool:
     """Whether some change has a value in the field, and the other operations have none or a placeholder."""
-    changes = sample.present & CHANGING - _LOCKING
+    changes = sample.present & MUTATING_OPS - _LOCKING
     own = field.inputs(changes) | (set() if sample.draft.invocations else field.answers(changes))
     others = field.inputs(sample.present - changes)
     if not own - others or field.name == "logged" or _names_requests(field, changes):
@@ -62,13 +66,13 @@ def _names_requests(field: Field, changes: set[str]) -> bool:
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
 
 
-def guess_condition(glance: Glance) -> bool:
+def guess_condition(glance: FilePreview) -> bool:
     """Mirrors `_only_writes_have`: a write has `revision=4`, and no read has that field."""
     filled = filter(glance.first_asked, glance.unused if glance.has_single_changes else ())
     return any(not any(glance.is_read(line) for _, line in glance.asked(field)) for field in filled)
 
 
-def guess_argument_of_jepsen(glance: Glance) -> bool:
+def guess_argument_of_jepsen(glance: FilePreview) -> bool:
     """Mirrors `doubt_about`: `:guard 4` in invocations of Jepsen may qualify them, even if reads have it too."""
     return glance.format == "jepsen" and glance.has_single_changes and any(map(glance.first_asked, glance.unknown))
 
@@ -134,7 +138,7 @@ def _numbers_that_each_client_counts(runs: _Runs) -> bool:
 TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each, _numbers_that_each_client_counts)
 
 
-def guess_transaction(glance: Glance) -> bool:
+def guess_transaction(glance: FilePreview) -> bool:
     """Mirrors `_groups`: `trace=a` on two operations, then `trace=b` on two, may be the ids of transactions."""
     samples = filter(None, map(glance.first_asked, glance.unused if glance.has_single_changes else ()))
     return any(1 < len(values) / len({*values}) <= LONGEST_GROUP for values in samples)

@@ -4,12 +4,12 @@ from collections.abc import Hashable, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-from ...reading import Options, field_option
-from ..application.retries import request_ids
-from ..field_names import names_transaction, suggested
-from ..rows.table import picked
+from ...field_mapping import Options, field_option
+from ..field_names import candidate_meanings, names_transaction
+from ..mapping.retries import request_ids
+from ..rows.table import values_at
 from ..vocabulary import ONLY_READING, parts_of, words
-from .glance import Glance
+from .preview import FilePreview
 from .qualifiers import is_known
 from .sample import Sample
 
@@ -24,7 +24,9 @@ def ask_about_retries(sample: Sample) -> None:
     records, free = _Records(sample), [each.name for each in sample.free()]
     named = [each for each in (*free, *draft.having("id")) if _is_named(each)]
     unnamed = [
-        each for each in free if not (suggested(each) or names_transaction(each) or is_known(sample.field(each)))
+        each
+        for each in free
+        if not (candidate_meanings(each) or names_transaction(each) or is_known(sample.field(each)))
     ]
     for field in dict.fromkeys((*named, *unnamed)):
         # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
@@ -44,7 +46,7 @@ def ask_about_retries(sample: Sample) -> None:
         return
 
 
-def guess_retries(glance: Glance) -> bool:
+def guess_retries(glance: FilePreview) -> bool:
     """Mirrors `ask_about_retries`: two invocations have `request_id=7`."""
     ids = ([value for value, _ in glance.asked(field)] for field in glance.unused if _is_named(field))
     return "txn" not in glance.kinds and any(len({*each}) < len(each) for each in ids)
@@ -52,7 +54,7 @@ def guess_retries(glance: Glance) -> bool:
 
 def _is_named(field: str) -> bool:
     has_part = not _NAME_PARTS.isdisjoint(parts_of(field.rpartition(".")[2]))
-    return has_part or not suggested(field).keys().isdisjoint(("id", "index"))
+    return has_part or not candidate_meanings(field).keys().isdisjoint(("id", "index"))
 
 
 class _Records:
@@ -63,7 +65,7 @@ class _Records:
 
     def repeats(self, fields: Sequence[str], *, must_differ: bool) -> int:
         """How many operations repeat the id of an earlier one; 0 if an id belongs to different changes."""
-        ids = picked(request_ids(self._table, fields), self._layout.asked)
+        ids = values_at(request_ids(self._table, fields), self._layout.asked)
         first: dict[Hashable, int] = {}
         count = 0
         for kind, places in self._sample.kind_rows.items():
@@ -97,4 +99,4 @@ class _Records:
         return [(outcome, end is None) for outcome, end in zip(outcomes, self._layout.completed, strict=True)]
 
     def _cells(self, rows: Sequence[int | None], *meanings: str) -> list[Any]:
-        return picked(self._table.joined(self._sample.draft.having(*meanings)), rows)
+        return values_at(self._table.joined(self._sample.draft.having(*meanings)), rows)

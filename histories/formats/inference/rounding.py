@@ -3,18 +3,18 @@
 from itertools import groupby
 from typing import Any, Final
 
-from ...reading import field_option
-from ..application.layout import Layout, layout_of
-from ..application.rounding import TIMES, clients_of, rounding_of, widened
-from ..rows.moments import in_time_order
+from ...field_mapping import field_option
+from ..mapping.layout import Layout, layout_of
+from ..mapping.rounding import TIMES, clients_of, rounding_of, widened
 from ..rows.table import Table
-from .draft import Draft
+from ..rows.time_order import in_time_order
+from .draft import MappingBuilder
 
 MEASURED: Final = 50
 """So many operations whose times have a unit were measured, and not typed."""
 
 
-def infer_rounding(draft: Draft, table: Table) -> None:
+def infer_rounding(draft: MappingBuilder, table: Table) -> None:
     """Give the meaning `rounded`, with a question if the times may be exact. The clients must be known."""
     reading = draft.reading()
     rounding = None if draft.is_given("rounded") else rounding_of(reading, table, draft.having(*TIMES))

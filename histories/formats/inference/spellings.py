@@ -4,17 +4,17 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from ...reading import word
-from ..application.layout import functions_of
-from ..notations.tables import value_of
+from ...field_mapping import option_token
+from ..mapping.layout import functions_of
+from ..parsers.tables import value_of
 from ..rows.table import Table
-from ..vocabulary import CHANGING, COUNTING, READING
-from .draft import Draft
+from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS
+from .draft import MappingBuilder
 
 _VALUES: Final = ("input", "value", "output", "expected", "new")
 
 
-def infer_spellings(draft: Draft, table: Table) -> None:
+def infer_spellings(draft: MappingBuilder, table: Table) -> None:
     """Decide which spellings of one number, truth or null are different keys, clients or values.
 
     They are different if changes use both. Else it is a question: one program may print what another one wrote.
@@ -22,19 +22,21 @@ def infer_spellings(draft: Draft, table: Table) -> None:
     if not table.source.spellings:
         return
     kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
-    changes = [kind in CHANGING for kind in kinds]
+    changes = [kind in MUTATING_OPS for kind in kinds]
     for field in draft.having("key", "client"):
         cells = [each for each in zip(table.spelled(field), changes, kinds, strict=True) if each[2]]
         for value, spellings in _alike(text for text, _, _ in cells if text):
             are_used = spellings <= {text for text, is_change, _ in cells if is_change}
             _decide(draft, table, [field], value, spellings, is_sure=are_used)
-    fields, writes = draft.having(*_VALUES), CHANGING - COUNTING - {"delete", "acquire", "release", "transfer"}
+    fields, writes = draft.having(*_VALUES), MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
     asks = [kind in writes for kind in kinds]
     if draft.invocations:  # the value of a completion is an answer, and was not written
         types = table.joined(draft.having("type"))
-        asks = [is_write and word(each) in draft.invocations for is_write, each in zip(asks, types, strict=True)]
+        asks = [
+            is_write and option_token(each) in draft.invocations for is_write, each in zip(asks, types, strict=True)
+        ]
     written = _texts(table, draft.having("input", "value", "new"), asks) - {""}
-    read = _texts(table, draft.having("output", "value"), [kind in READING for kind in kinds])
+    read = _texts(table, draft.having("output", "value"), [kind in READ_OPS for kind in kinds])
     for value, spellings in _alike(written | read):
         own = spellings & written
         if len(own) > 1 or (own and not isinstance(value, int)):  # pandas makes 1.0 of 1 in a column with gaps
@@ -54,12 +56,14 @@ def _alike(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
     return [(value, spellings) for (_, value), spellings in found.items() if len(spellings) > 1]
 
 
-def _decide(draft: Draft, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, is_sure: bool) -> None:
+def _decide(
+    draft: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, is_sure: bool
+) -> None:
     """Keep the unusual spellings of the value as texts, unless they stand for it."""
     doubted = ["value", "null"] if value is None else ["decoded", "value"]
-    for text in sorted(texts - {"" if value is None else word(value)}):
+    for text in sorted(texts - {"" if value is None else option_token(value)}):
         is_apart = is_sure and not isinstance(value, int) and len(texts) > 1  # 1 and 1.0 are equal in most programs
-        said = word(text)
+        said = option_token(text)
         meaning = draft.given_meaning("", said) or draft.meaning(said, ["value"] if is_apart else doubted)
         draft.spellings[said] = meaning
         if meaning == "value":

@@ -4,10 +4,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from ..vocabulary import CHANGING, known_meaning
+from ..vocabulary import MUTATING_OPS, known_meaning
+from .hints import types
 from .rules import any_holds
 from .sample import FEW, Field, Sample
-from .signs import types
 
 _FAILURES: Final = frozenset(("fail", "info"))
 
@@ -71,7 +71,7 @@ def _another_field_has_the_outcomes(candidate: _Candidate) -> bool:
     sample, field = candidate.sample, candidate.field
     beside = {other for each, other in zip(field.answered, sample.having("outcome").answered, strict=True) if each}
     is_reason = None in candidate.said and ("fail" in candidate.known or beside == {False})
-    is_flag_of_changes = candidate.is_flag and field.is_only_of(CHANGING, answered=True)
+    is_flag_of_changes = candidate.is_flag and field.is_only_of(MUTATING_OPS, answered=True)
     return sample.has_outcomes() and not is_reason and not is_flag_of_changes
 
 

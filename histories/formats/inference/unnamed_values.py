@@ -4,24 +4,24 @@ from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, Final
 
-from ..vocabulary import CHANGING, COUNTING, READING, WRITING
-from .glance import Glance
+from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS
+from .hints import elements, types
+from .preview import FilePreview
 from .rules import any_holds
 from .sample import Field, Sample
-from .signs import elements, types
 
-_PLAIN_WRITES: Final = WRITING - {"add"}
+_PLAIN_WRITES: Final = WRITE_OPS - {"add"}
 
 
 def as_value(sample: Sample, field: Field) -> Iterator[str]:
     """The meanings `output`, `input` and `value`, as far as the field may have them."""
-    is_asked = sample.draft.invocations and field.inputs(READING) >= field.answers(READING) != set()
+    is_asked = sample.draft.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
     if not sample.is_late(field) and (is_asked or field.suggests("remark") or field.is_circumstance):
         return
     candidate = _Candidate(sample, field)
     if any_holds(OUTPUT_RULES, candidate):
         yield "output"
-    if any_holds(INPUT_RULES, candidate) and field.is_only_of(CHANGING):
+    if any_holds(INPUT_RULES, candidate) and field.is_only_of(MUTATING_OPS):
         yield "input"
     if any_holds(VALUE_RULES, candidate):
         yield "value"
@@ -29,33 +29,33 @@ def as_value(sample: Sample, field: Field) -> Iterator[str]:
 
 def fit_as_answer(sample: Sample, field: Field) -> int:
     """How many signs there are that the field holds the answers of reads, if no other field is known to."""
-    said = field.answers(READING) - {()}
+    said = field.answers(READ_OPS) - {()}
     if not (said and lacks_answers(sample, field)):
         return 0
     if "transfer" in sample.present or tuple in types(said):
         return 2 * (tuple in types(said))
-    is_counter, written = bool(sample.present & (COUNTING | {"add"})), {*map(str, sample.written())}
+    is_counter, written = bool(sample.present & (COUNTER_OPS | {"add"})), {*map(str, sample.written())}
     fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, said))
     is_rich, is_late = fitting > 2 and not is_counter, sample.is_late(field)
-    is_own = is_late and field.is_only_of(READING | COUNTING, answered=True)
+    is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
     return 0 if 2 * fitting < len(said) and not (fitting and is_own) else 1 + is_rich + is_late + is_own
 
 
 def lacks_answers(sample: Sample, field: Field) -> bool:
     """Whether reads lack answers without the field. Those of registers may all be null, if it has none better."""
-    may_be_null = sample.having("output", "value") and sample.present.isdisjoint(COUNTING | {"add", "transfer"})
-    is_better = field.is_only_of(READING, answered=True) and elements(field.answers(READING)) & sample.written()
+    may_be_null = sample.having("output", "value") and sample.present.isdisjoint(COUNTER_OPS | {"add", "transfer"})
+    is_better = field.is_only_of(READ_OPS, answered=True) and elements(field.answers(READ_OPS)) & sample.written()
     return not sample.read() and bool(is_better or not may_be_null)
 
 
 def fills_answers(sample: Sample, field: Field) -> bool:
     """Whether only reads have the field, and only those reads that have no answer elsewhere."""
-    cells = (each.of(READING, answered=True) for each in (field, sample.having("output", "value")))
+    cells = (each.of(READ_OPS, answered=True) for each in (field, sample.having("output", "value")))
     beside = {answer for own, answer in zip(*cells, strict=True) if own is not None}
-    return beside == {None} and not field.answers(sample.present - READING) and not sample.present <= READING
+    return beside == {None} and not field.answers(sample.present - READ_OPS) and not sample.present <= READ_OPS
 
 
-def guess_answers_of_reads(glance: Glance) -> bool:
+def guess_answers_of_reads(glance: FilePreview) -> bool:
     """Mirrors `fills_answers`: only reads have `cached`, so it may hold their answers, although its name is known."""
     return glance.format == "paired" and any(all(map(glance.is_read, glance.lines_with(f))) for f in glance.unused)
 
@@ -65,7 +65,7 @@ class _Candidate:
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field, self.is_late = sample, field, sample.is_late(field)
-        self.read = elements(elements(field.answers(READING)))
+        self.read = elements(elements(field.answers(READ_OPS)))
         self.is_varied = len({*field.answered}) > 1 and not field.suggests("remark", "id")
         self.nothing_is_read = elements(sample.read()).isdisjoint(sample.written())
         """Whether no read answers a written value, by the fields that are known so far."""
@@ -77,7 +77,7 @@ class _Candidate:
         found = {
             kind for kind in sample.present - _PLAIN_WRITES if not sample.having("output", "swapped").answers({kind})
         }
-        return found - {kind for kind in READING | {"acquire"} if sample.having("value").answers({kind})}
+        return found - {kind for kind in READ_OPS | {"acquire"} if sample.having("value").answers({kind})}
 
     @cached_property
     def of_silent(self) -> set[Any]:
@@ -96,13 +96,13 @@ def _anything_for_reads_without_answers(candidate: _Candidate) -> bool:
     sample, field = candidate.sample, candidate.field
     if not (candidate.is_varied and candidate.read and lacks_answers(sample, field)):
         return False
-    return candidate.is_late or sample.present.isdisjoint(_PLAIN_WRITES) or field.is_only_of(READING, answered=True)
+    return candidate.is_late or sample.present.isdisjoint(_PLAIN_WRITES) or field.is_only_of(READ_OPS, answered=True)
 
 
 def _sums_of_a_counter(candidate: _Candidate) -> bool:
     """`inc now=1`, `inc now=2`, where increments have no other answer."""
     are_numbers = types(candidate.of_silent) == {int} and not candidate.field.suggests("index")
-    return candidate.is_varied and are_numbers and bool(candidate.silent & COUNTING)
+    return candidate.is_varied and are_numbers and bool(candidate.silent & COUNTER_OPS)
 
 
 def _mostly_written_values(candidate: _Candidate) -> bool:
@@ -112,7 +112,7 @@ def _mostly_written_values(candidate: _Candidate) -> bool:
 
 def _answers_of_silent_operations(candidate: _Candidate) -> bool:
     """`cas won=true`, in a field that only operations without another answer have."""
-    are_truths = bool in types(candidate.field.answers(candidate.silent - READING))
+    are_truths = bool in types(candidate.field.answers(candidate.silent - READ_OPS))
     return bool(candidate.of_silent) and (candidate.is_late or are_truths)
 
 
@@ -127,12 +127,14 @@ OUTPUT_RULES: Final = (
 
 def _amounts(candidate: _Candidate) -> bool:
     """`inc n=5`, where increments have no other input."""
-    return types(candidate.field.inputs(COUNTING)) == {int} and not candidate.sample.having("input").inputs(COUNTING)
+    return types(candidate.field.inputs(COUNTER_OPS)) == {int} and not candidate.sample.having("input").inputs(
+        COUNTER_OPS
+    )
 
 
 def _values_that_reads_answer(candidate: _Candidate) -> bool:
     """`write blob=7` before `read → 7`, while no read answers a known input."""
-    return candidate.nothing_is_read and bool(candidate.field.inputs(WRITING) & elements(candidate.sample.read()))
+    return candidate.nothing_is_read and bool(candidate.field.inputs(WRITE_OPS) & elements(candidate.sample.read()))
 
 
 INPUT_RULES: Final = (_amounts, _values_that_reads_answer)

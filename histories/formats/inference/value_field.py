@@ -2,11 +2,11 @@
 
 from typing import Any, Final
 
-from ..application.cells import PARTS
-from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
+from ..mapping.cells import PARTS
+from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS, known_meaning
+from .hints import is_negative, types
 from .rules import Choices, first
 from .sample import Sample
-from .signs import is_negative, types
 
 
 def infer_value_field(sample: Sample) -> None:
@@ -22,15 +22,15 @@ class _ValueField:
 
     def __init__(self, sample: Sample) -> None:
         self.sample, self.values, self.inputs = sample, sample.having("value"), sample.having("input")
-        self.name, self.said = self.values.name, self.values.inputs(CHANGING)
-        self.writes_have_inputs = all(self.inputs.inputs({kind}) for kind in sample.present & WRITING)
+        self.name, self.said = self.values.name, self.values.inputs(MUTATING_OPS)
+        self.writes_have_inputs = all(self.inputs.inputs({kind}) for kind in sample.present & WRITE_OPS)
         self.as_it_is = {"value": self.name}
         self.as_answer = {"output": "+".join((*sample.draft.having("output"), self.name)), "value": ""}
 
     def holds_answers(self) -> Choices:
         """The field has the answers. If reads answer its values and not those of `inputs`, that is a question."""
         read = self.sample.read()
-        is_read = read & self.values.inputs(WRITING) and read.isdisjoint(self.inputs.inputs(WRITING))
+        is_read = read & self.values.inputs(WRITE_OPS) and read.isdisjoint(self.inputs.inputs(WRITE_OPS))
         return [self.as_answer, {"value": self.name, "input": ""}] if is_read and self.inputs else [self.as_answer]
 
     def may_confirm(self) -> bool:
@@ -51,7 +51,7 @@ def _known_confirmations(field: _ValueField) -> Choices:
 def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
     """`inc value=roger`: counters and locks take no texts, but for the name of a lock."""
     present, values = field.sample.present, field.values
-    if not present <= COUNTING | READING | {"acquire", "release"} or types(values.of({"acquire"})) == {str}:
+    if not present <= COUNTER_OPS | READ_OPS | {"acquire", "release"} or types(values.of({"acquire"})) == {str}:
         return None
     has_flags = "acquire" in present and int not in types(values.inputs({"release"}))  # else numbers name locks
     texts = field.said - {0, 1} if has_flags else field.said
@@ -70,8 +70,8 @@ def _inputs_have_their_own_field(field: _ValueField) -> Choices:
 def _amounts_or_sums(field: _ValueField) -> Choices:
     """`inc value=1`, `inc value=2`: numbers up to the count of increments may be amounts or sums."""
     sample, said = field.sample, field.said
-    are_small = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(field.values.of(COUNTING))
-    is_open = sample.present <= COUNTING | READING and not sample.having("output").answers(COUNTING)
+    are_small = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(field.values.of(COUNTER_OPS))
+    is_open = sample.present <= COUNTER_OPS | READ_OPS and not sample.having("output").answers(COUNTER_OPS)
     return [field.as_it_is, field.as_answer] if are_small and is_open else None
 
 
@@ -81,7 +81,7 @@ def _pairs_of_key_and_value(field: _ValueField) -> Choices:
     if field.inputs or sample.draft.having("key") or name not in sample.table.raw:
         return None
     are_pairs = all(type(each) is tuple and len(each) == 2 for each in field.values.inputs())
-    are_keyed = are_pairs and any(type(key) is str or value is None for key, value in field.values.inputs(READING))
+    are_keyed = are_pairs and any(type(key) is str or value is None for key, value in field.values.inputs(READ_OPS))
     return [field.as_it_is, {"key": f"{name}.0", "value": f"{name}.1"}] if are_keyed else None
 
 

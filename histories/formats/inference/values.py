@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from ..application.cells import PARTS
-from ..field_names import HARMLESS, LISTS, OFFICIAL, head
-from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
-from .glance import Glance
+from ..field_names import IGNORABLE_FIELDS, LISTS, OFFICIAL, head
+from ..mapping.cells import PARTS
+from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, WRITE_OPS, known_meaning
+from .hints import elements, is_taken, types
+from .preview import FilePreview
 from .sample import FEW, Field, Sample
-from .signs import elements, is_taken, types
 
 
 def fencing_token(sample: Sample) -> None:
@@ -50,10 +50,10 @@ def _is_input(sample: Sample, field: Field) -> bool:
     """Whether a field that is named like an input is none of the parts of one, and does not count requests."""
     simple = sample.present - PARTS.keys()
     is_everywhere = None not in field.asked and tuple not in types(field.asked)
-    are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.of(READING))
+    are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.of(READ_OPS))
     is_counter = is_everywhere and (are_ids or sample.having("output", "value") or sample.draft.invocations)
-    is_counter = is_counter and {*field.of(READING)} != {0} and field.stem in ("req", "request", "step", "by")
-    is_other = field.stem == "step" and simple.isdisjoint(COUNTING | {"add"})
+    is_counter = is_counter and {*field.of(READ_OPS)} != {0} and field.stem in ("req", "request", "step", "by")
+    is_other = field.stem == "step" and simple.isdisjoint(COUNTER_OPS | {"add"})
     is_other |= field.inputs() == {()}
     return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
@@ -65,11 +65,11 @@ def answers_in_inputs(sample: Sample) -> None:
         return
     swaps = {each for each in inputs.answers({"cas"}) if type(each) is bool}
     grants = {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
-    found = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
+    found = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if draft.invocations else set())
     answers = found | grants | swaps
     if not answers or _is_placeholder(sample, inputs, answers) or (tuple in types(answers) and inputs.stem in LISTS):
         return
-    kinds = READING | ({"acquire", "cas"} if swaps else {"acquire"})
+    kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
     answering = [each for each in draft.having("input") if sample.field(each).answers(kinds)]
     draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
     draft.give("output" if draft.having("input") else "value", *answering)
@@ -77,12 +77,12 @@ def answers_in_inputs(sample: Sample) -> None:
 
 def _is_placeholder(sample: Sample, inputs: Field, answers: set[Any]) -> bool:
     """Whether all reads have one text that nobody wrote among the inputs, and another field has more for them."""
-    is_one_word = types(answers) == {str} and len(answers) == 1 and not answers & inputs.inputs(WRITING)
-    others = (each.answers(READING) for each in sample.free())
+    is_one_word = types(answers) == {str} and len(answers) == 1 and not answers & inputs.inputs(WRITE_OPS)
+    others = (each.answers(READ_OPS) for each in sample.free())
     return is_one_word and any(each > answers or tuple in types(each) for each in others)
 
 
-def guess_answers_in_inputs(glance: Glance) -> bool:
+def guess_answers_in_inputs(glance: FilePreview) -> bool:
     """Mirrors `answers_in_inputs`: `read in=5` may have its answer there. A bank's reads may list accounts."""
     if glance.format != "paired" or not glance.read_inputs:
         return False
@@ -93,7 +93,7 @@ def guess_answers_in_inputs(glance: Glance) -> bool:
 def answers_of_cas(sample: Sample) -> None:
     """`cas old=1 new=2 value=true`: `value` has the answer, since it has none of the inputs of a cas."""
     draft = sample.draft
-    held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITING)
+    held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITE_OPS)
     lack_answers = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
     for name in () if draft.invocations else draft.having("value"):
         said = set() if name in draft.having("expected", "new") else sample.field(name).answers({"cas"})
@@ -104,11 +104,11 @@ def answers_of_cas(sample: Sample) -> None:
 
 def unnamed_inputs(sample: Sample) -> None:
     """`write blob=5`, with no other input. A field is left out if another one shows all its signs, and more."""
-    lacking = {kind for kind in WRITING & sample.present if not sample.having("input", "value").inputs({kind})}
+    lacking = {kind for kind in WRITE_OPS & sample.present if not sample.having("input", "value").inputs({kind})}
     fields = [*sample.free(), *map(sample.field, sample.draft.having("new"))] if lacking else []
     signs = {field: found for field in fields if (found := _signs_of_input(sample, field, lacking))}
     fields = [each for each in signs if not any(signs[each] < other for other in signs.values())]
-    are_shared = [not sample.read() and (f.answers(READING) or f.answers({"cas"}) & {0, 1}) for f in fields]
+    are_shared = [not sample.read() and (f.answers(READ_OPS) or f.answers({"cas"}) & {0, 1}) for f in fields]
     meanings = ["value" if each else "input" for each in are_shared]
     choices = [{m: "+".join((*sample.draft.having(m), f.name))} for m, f in zip(meanings, fields, strict=True)]
     sample.draft.choose("which field holds the written values", choices)
@@ -116,12 +116,12 @@ def unnamed_inputs(sample: Sample) -> None:
 
 def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
     """The signs that the field holds the inputs of these writes; none if it cannot."""
-    cells, is_own, read = field.of(writes), field.is_only_of(CHANGING), elements(sample.read())
+    cells, is_own, read = field.of(writes), field.is_only_of(MUTATING_OPS), elements(sample.read())
     is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
-    if None in cells or not is_varied or field.stem in HARMLESS | {"level"}:
+    if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
         return set()
     answering = [sample.having("output", "value")] if read else sample.free()
-    answers = [{*map(str, elements(f.answers(READING)))} for f in answering if not f.is_circumstance]
+    answers = [{*map(str, elements(f.answers(READ_OPS)))} for f in answering if not f.is_circumstance]
     are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in answers)
     is_named = field.suggests("id", "index") or head(field.name) != field.stem
     signs = {

@@ -18,9 +18,9 @@ from ...history import History
 from ...time_limit import in_time
 from ...value import to_value
 from ..known_formats import history_of, is_complete
-from ..notations import edn
-from ..notations.forms import FIELDS, record_of, value_of
-from ..notations.lines import Source
+from ..parsers import edn
+from ..parsers.forms import FIELDS, record_of, value_of
+from ..parsers.lines import Source
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 

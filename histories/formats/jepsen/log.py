@@ -9,9 +9,9 @@ from splitbrain.errors import HistoryError
 
 from ...history import History
 from ..known_formats import history_of
-from ..notations import edn
-from ..notations.forms import record_of, text_of, value_of
-from ..notations.lines import Source, left_out
+from ..parsers import edn
+from ..parsers.forms import record_of, text_of, value_of
+from ..parsers.lines import Source, left_out
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 

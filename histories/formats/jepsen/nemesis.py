@@ -7,7 +7,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from ...event import NemesisEvent
-from ..notations.forms import text_of, value_of
+from ..parsers.forms import text_of, value_of
 
 ENDS: Final = {"kill": "start restart", "pause": "resume", "partition": "heal", "clock": "reset", "sigstop": "sigcont"}
 """For a part of the name of a fault, the first words of the actions that end it."""

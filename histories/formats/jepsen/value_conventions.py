@@ -16,14 +16,14 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...column_functions import GREATER, LESS, among, compared, distinct, picked, rows_with, scatter
+from ...column_functions import GREATER, LESS, among, compared, distinct, rows_with, scatter, take_rows
 from ...columns import OUTCOMES, Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
 from ...operation import Value
-from ..notations.forms import key_of
+from ..parsers.forms import key_of
 from ..rows.numbering import combinations, recoded
-from ..vocabulary import COUNTING, READING, REFUSABLE, WRITING, operation
+from ..vocabulary import COUNTER_OPS, READ_OPS, REFUSABLE, WRITE_OPS, operation
 from .kafka_steps import are_kafka_steps
 
 MOST: Final = 1_000_000
@@ -91,7 +91,7 @@ def _have_keys(said: Columns) -> bool:
             simple = False
         elif operation(f) == "cas" and not _is_couple(value[1]):
             return False
-        elif value[1] in (None, (None, None)) and operation(f) not in WRITING | {"acquire", "release"}:
+        elif value[1] in (None, (None, None)) and operation(f) not in WRITE_OPS | {"acquire", "release"}:
             shown = True
         elif type(value[0]) not in (int, str):
             simple = False
@@ -141,9 +141,9 @@ def _with_transactions(said: Columns) -> Columns:
 def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
     """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
     kinds = {f: names.get(f) or operation(f) for f in said.functions}
-    repeating = {f for f, kind in kinds.items() if kind not in READING | {"txn", "exchange", "fetch-add", "echo"}}
-    sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
-    unsure = sums | {f for f in repeating if kinds[f] not in WRITING | REFUSABLE}
+    repeating = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
+    sums = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
+    unsure = sums | {f for f in repeating if kinds[f] not in WRITE_OPS | REFUSABLE}
     for f, given, answer in combinations(said, "f", "input", "output") if unsure else ():
         if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
             repeating -= sums if f in sums else {f}
@@ -162,11 +162,11 @@ def _without_echoes(said: Columns, stated: Sequence[int], is_cas: Mapping[str, b
         rows = among(rows_with(said.f, {f}), said.outcome, {OUTCOMES.index("ok")})
         scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
         differing = among(rows, compared(said.input, said.output), {LESS, GREATER})
-        for row in compress(differing, picked(said.output, differing)):
+        for row in compress(differing, take_rows(said.output, differing)):
             if values[said.output[row]] not in (None, values[said.input[row]]):
                 output[row] = said.output[row]
     kept = rows_with(array("B", stated), {True})
-    scatter(output, kept, picked(said.output, kept))
+    scatter(output, kept, take_rows(said.output, kept))
     return replace(said, output=output, values=values)
 
 

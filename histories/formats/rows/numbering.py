@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...column_functions import kinds, picked
+from ...column_functions import kinds, take_rows
 from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
 from ...operation import Value, is_of_lock
 from ...value import ATOMS, to_value
@@ -30,15 +30,15 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     """The columns with new values in one. They are converted from its own, or from those in the `sources`."""
     alike, first = kinds(*(getattr(columns, each) for each in sources or [name]))
     new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
-    numbers, values = picked(getattr(columns, name), first), [*columns.values]
+    numbers, values = take_rows(getattr(columns, name), first), [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
     for place, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
         numbers[place] = number
-    return replace(columns, **{name: picked(numbers, alike)}, values=values)
+    return replace(columns, **{name: take_rows(numbers, alike)}, values=values)
 
 
 def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
-    return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, picked(getattr(columns, name), rows))
+    return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, take_rows(getattr(columns, name), rows))
 
 
 def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:

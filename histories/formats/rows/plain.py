@@ -17,7 +17,7 @@ from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns
 from ...value import require_key, to_value
-from ..notations.lines import RawValue
+from ..parsers.lines import RawValue
 
 if NATIVE:
     from ..._native import _reader

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from ...column_functions import distinct, kinds, picked, rows_with
+from ...column_functions import distinct, kinds, rows_with, take_rows
 from ...columns import OUTCOMES
 from ...history import History
 from ..vocabulary import ONLY_READING
@@ -46,7 +46,7 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
 def _spread(numbers: list[int], places: "array[int]") -> "array[int]":
     """The number at each of these places, as a column of 64 bits."""
     halves, found = array("i", array("q", numbers).tobytes()), array("i", [0]) * (2 * len(places))
-    found[::2], found[1::2] = picked(halves[::2], places), picked(halves[1::2], places)
+    found[::2], found[1::2] = take_rows(halves[::2], places), take_rows(halves[1::2], places)
     return array("q", found.tobytes())
 
 

@@ -8,8 +8,8 @@ from splitbrain.errors import HistoryError
 
 from ...time_limit import in_time, require_time
 from ...value import SCALARS
-from ..notations.forms import value_of
-from ..notations.lines import Source
+from ..parsers.forms import value_of
+from ..parsers.lines import Source
 from ..vocabulary import is_blank
 
 T = TypeVar("T")
@@ -105,7 +105,7 @@ class Table:
         return HistoryError(reason, self.source.path, self.lines[row])
 
 
-def picked(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:
+def values_at(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:
     """The values in these rows; null where there is no row."""
     require_time(len(column))
     return [None if row is None else column[row] for row in rows]

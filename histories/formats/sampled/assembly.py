@@ -1,4 +1,4 @@
-"""Builds the history of a scanned file, as `application/operations.py` does for a table."""
+"""Builds the history of a scanned file, as `mapping/operations.py` does for a table."""
 
 from array import array
 from collections.abc import Sequence
@@ -8,16 +8,16 @@ from typing import Any
 from msgspec.structs import replace
 
 from ..._native import _reader
-from ...column_functions import LESS, among, compared, distinct, kinds, picked, rows_with, scatter
+from ...column_functions import LESS, among, compared, distinct, kinds, rows_with, scatter, take_rows
 from ...columns import NO_TIME, OUTCOMES, Columns
+from ...field_mapping import FieldMapping
 from ...history import History
 from ...operation import is_of_lock
-from ...reading import Reading
-from ..application.cells import Cells
-from ..application.labels import labels_of
-from ..application.operations import faults_in, malformed_comparison, with_value_conventions
-from ..application.urls import holds_urls
-from ..notations.forms import key_of, text_of
+from ..mapping.cells import Cells
+from ..mapping.labels import labels_of
+from ..mapping.operations import faults_in, malformed_comparison, with_value_conventions
+from ..mapping.urls import holds_urls
+from ..parsers.forms import key_of, text_of
 from ..rows.numbering import recoded, split_warnings
 from ..vocabulary import CONNECT_ERROR
 from .excerpt import Excerpt
@@ -27,16 +27,16 @@ from .templates import filled, templates_of
 from .timeline import Timeline, positions
 
 
-def assembled(reading: Reading, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:
+def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection) -> History:
     """The history with its responses as they were recorded. Raises NeedsGeneralReaderError."""
     scan, shapes, cells = excerpt.scan, selection.shapes, Cells(reading, excerpt)
     require(CONNECT_ERROR not in excerpt.first(cells.fields("type")), "clients that never connected")
     templates = templates_of(reading, excerpt, timeline, selection)
-    outcomes = picked(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
+    outcomes = take_rows(array("B", map(OUTCOMES.index, templates["outcome"])), shapes)
     completed = _end_times(timeline, outcomes)
     clients, names = _clients(scan, timeline, cells.fields("client"))
     lines = timeline.at_invocation(scan.lines)
-    keeps_process = picked(_keeps_process(reading, templates["f"], templates["outcome"]), shapes)
+    keeps_process = take_rows(_keeps_process(reading, templates["f"], templates["outcome"]), shapes)
 
     is_in_line_order = reading.invocations and not timeline.unsorted_rows
     calls, returns = _line_order(scan, timeline) if is_in_line_order else (timeline.invoked, completed)
@@ -50,19 +50,19 @@ def assembled(reading: Reading, excerpt: Excerpt, timeline: Timeline, selection:
     numbers, values = filled(templates, shapes, scan, timeline)
     columns = Columns(
         process=process,
-        **{name: picked(numbers.pop(name), places) for name in [*numbers]},
-        outcome=picked(outcomes, places),
+        **{name: take_rows(numbers.pop(name), places) for name in [*numbers]},
+        outcome=take_rows(outcomes, places),
         call=call,
         return_=return_,
-        invoked=picked(timeline.invoked, places),
-        completed=picked(completed, places),
+        invoked=take_rows(timeline.invoked, places),
+        completed=take_rows(completed, places),
         values=values,
-        lines=(picked(lines, places), picked(timeline.at_completion(scan.lines), places)),
+        lines=(take_rows(lines, places), take_rows(timeline.at_completion(scan.lines), places)),
     )
     named_splits = [(number, line, names.get(client, client)) for number, line, client in splits]
     warnings = [*excerpt.source.warnings, *cells.layout.warnings, *split_warnings(*named_splits)]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
-    stated = picked(array("B", templates["stated"]), picked(shapes, places))
+    stated = take_rows(array("B", templates["stated"]), take_rows(shapes, places))
     history = with_value_conventions(cells, history, stated)
     require(malformed_comparison(reading, history) is None, "a malformed compare-and-set")
     labels = labels_of(reading, excerpt, cells.layout, (), ())
@@ -74,7 +74,7 @@ def _end_times(timeline: Timeline, outcomes: "array[int]") -> "array[int]":
     endless = rows_with(compared(timeline.completed, timeline.invoked), {LESS})
     failed, succeeded = (among(endless, outcomes, {OUTCOMES.index(each)}) for each in ("fail", "ok"))
     completed = timeline.completed[:] if failed or succeeded else timeline.completed
-    scatter(completed, failed, picked(timeline.invoked, failed))
+    scatter(completed, failed, take_rows(timeline.invoked, failed))
     if succeeded:
         scatter(completed, succeeded, max(max(timeline.invoked), max(completed)))
     return completed
@@ -85,7 +85,7 @@ def _line_order(scan: Scan, timeline: Timeline) -> "tuple[array[int], array[int]
     return timeline.at_invocation(rows), timeline.at_completion(rows, NO_TIME)
 
 
-def _keeps_process(reading: Reading, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
+def _keeps_process(reading: FieldMapping, functions: Sequence[str], outcomes: Sequence[str]) -> "array[int]":
     are_locks = [is_of_lock(f) and not reading.is_for_own_model for f in functions]
     return array("B", [is_lock or outcome != "info" for is_lock, outcome in zip(are_locks, outcomes, strict=True)])
 
@@ -95,13 +95,13 @@ def _clients(scan: Scan, timeline: Timeline, fields: Sequence[str]) -> "tuple[ar
     require(fields, "operations without clients")
     columns = [timeline.at_invocation(scan.column(field)) for field in fields]
     combination, first = kinds(*columns)
-    parts = [scan.values(picked(column, first)) for column in columns]
+    parts = [scan.values(take_rows(column, first)) for column in columns]
     are_usual = (type(each) is str or (type(each) is int and 0 <= each < 2**61) for part in parts for each in part)
     require(all(are_usual), "a client that is neither a name nor a natural number")
     clients: list[Any] = parts[0] if len(parts) == 1 else [*map(text_of, zip(*parts, strict=True))]
     first_free = 1 + max((each for each in clients if type(each) is int), default=-1)
     numbers = dict(zip(dict.fromkeys(each for each in clients if type(each) is str), count(first_free)))
-    column = picked(array("q", [numbers.get(each, each) for each in clients]), combination)
+    column = take_rows(array("q", [numbers.get(each, each) for each in clients]), combination)
     return column, {number: name for name, number in numbers.items()}
 
 

@@ -6,16 +6,16 @@ from itertools import compress
 from typing import Final
 
 from ...column_functions import among, distinct
-from ...reading import Options, Reading, word
-from ..application.cells import Cells
-from ..application.layout import layout_of
-from ..application.rounding import TIMES, rounding_of_samples, spread_over
-from ..field_names import suggested
+from ...field_mapping import FieldMapping, Options, option_token
+from ..field_names import candidate_meanings
+from ..inference.hints import is_negative
 from ..inference.outcomes import Evidence
-from ..inference.signs import is_negative
-from ..notations.times import never_came
+from ..mapping.cells import Cells
+from ..mapping.layout import layout_of
+from ..mapping.rounding import TIMES, rounding_of_samples, spread_over
+from ..parsers.times import never_came
 from ..rows.table import Table
-from ..vocabulary import READING, WRITING, is_blank, known_meaning, words
+from ..vocabulary import READ_OPS, WRITE_OPS, is_blank, known_meaning, words
 from .excerpt import Excerpt
 from .scan import CellType, Scan, is_special, require
 from .timeline import Timeline
@@ -27,7 +27,7 @@ _SUPPORTED_MEANINGS: Final = {*_VALUES} | words(
 )
 
 
-def require_supported(reading: Reading, excerpt: Excerpt) -> None:
+def require_supported(reading: FieldMapping, excerpt: Excerpt) -> None:
     """Durations, tags, conditions, retries and list elements such as `args.0` need the general reader."""
     for meaning, fields in reading.fields.items():
         require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
@@ -36,7 +36,7 @@ def require_supported(reading: Reading, excerpt: Excerpt) -> None:
     require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
 
 
-def require_same_layout(reading: Reading, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
+def require_same_layout(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
     """Both readers must pair and time the sampled operations alike."""
     layout = layout_of(reading, excerpt)
     require(len(layout.asked) == len(places), "other operations in the sample")
@@ -47,7 +47,7 @@ def require_same_layout(reading: Reading, excerpt: Excerpt, timeline: Timeline, 
         require(invoked == timeline.invoked[place] or not layout.has_times, "other times in the sample")
 
 
-def require_exact_times(reading: Reading, excerpt: Excerpt, timeline: Timeline) -> None:
+def require_exact_times(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline) -> None:
     """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
     if reading.invocations or "rounded" in reading.fields:
         return
@@ -61,7 +61,7 @@ def require_exact_times(reading: Reading, excerpt: Excerpt, timeline: Timeline) 
         require(rounding is None, "rounded times")
 
 
-def require_one_spelling(reading: Reading, scan: Scan) -> None:
+def require_one_spelling(reading: FieldMapping, scan: Scan) -> None:
     """Mirrors `infer_spellings`: a table must not have both `1.5` and `1.50`. The sample has the special values."""
     require(not reading.spellings, "several spellings of one value")
     for meanings in (("key",), ("client",), _VALUES) if scan.delimiter else ():
@@ -82,7 +82,7 @@ def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[
     for meaning, column in endings:
         doubtful += [place for place, said in zip(places, column, strict=True) if not _is_success(meaning, said)]
     for field in Evidence(cells, ()).message_fields:
-        yield field, [*places] if "remark" in suggested(field) else doubtful
+        yield field, [*places] if "remark" in candidate_meanings(field) else doubtful
 
 
 def require_decided_statuses(cells: Cells, options: Options) -> None:
@@ -95,10 +95,12 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         require(not is_success or meant == "ok", "an option may be for a status or for a response")
     evidence = Evidence(cells, ())
     responses = zip(cells.kinds, cells.outputs(), strict=True)
-    reads_text = [kind in READING and type(output) is str and not is_blank(output) for kind, output in responses]
-    writes = [kind in WRITING for kind in cells.kinds]
+    reads_text = [kind in READ_OPS and type(output) is str and not is_blank(output) for kind, output in responses]
+    writes = [kind in WRITE_OPS for kind in cells.kinds]
     remarks = [
-        ("remark", cells.in_completions(each)) for each in evidence.message_fields if "remark" in suggested(each)
+        ("remark", cells.in_completions(each))
+        for each in evidence.message_fields
+        if "remark" in candidate_meanings(each)
     ]
     for meaning, column in (*endings, *remarks):
         proven = {*compress(column, evidence.proven)}
@@ -106,7 +108,9 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
         if meaning == "outcome":
             unread = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven
             undecided |= {said for said in unread if not known_meaning(said) and not is_negative(said)}
-        require(all(("answers", word(said)) in options for said in undecided), "a status that values may explain")
+        require(
+            all(("answers", option_token(said)) in options for said in undecided), "a status that values may explain"
+        )
     require(any(evidence.proven) or not (any(reads_text) and evidence.message_fields), "a field may hold messages")
 
 

@@ -3,9 +3,9 @@
 from array import array
 from collections.abc import Sequence
 
-from ...column_functions import GREATER, compared, kinds, picked, rows_with
-from ..notations.lines import Record
-from ..notations.records import are_operations
+from ...column_functions import GREATER, compared, kinds, rows_with, take_rows
+from ..parsers.lines import Record
+from ..parsers.records import are_operations
 from ..rows.table import Table
 from .scan import ABSENT, Scan, TimeType, may_hold_record, require
 from .timeline import Timeline
@@ -49,7 +49,7 @@ class Excerpt(Table):
         assert self.timeline is not None
         columns = [self.scan.by_value(self.timeline.at_invocation(self.scan.column(field))) for field in fields]
         filled = rows_with(compared(columns[-1], array("i", [ABSENT]) * len(columns[-1])), {GREATER})
-        ids = [picked(column, filled) for column in columns]
+        ids = [take_rows(column, filled) for column in columns]
         is_unique = any(len(kinds(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
         require(is_unique, "a repeated request id")
 

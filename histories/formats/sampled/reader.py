@@ -3,21 +3,21 @@
 from contextlib import suppress
 from typing import Final
 
+from ...field_mapping import FieldMapping, Options
 from ...history import History
-from ...reading import Options, Reading
 from ...time_limit import require_time
-from ..application.apply import apply
-from ..application.cells import Cells
 from ..etcd import is_request
-from ..inference.answers import infer_answers
-from ..inference.draft import Draft
+from ..inference.draft import MappingBuilder
 from ..inference.fields import infer_fields
 from ..inference.layout import infer_layout
 from ..inference.outcomes import infer_outcomes
+from ..inference.responses import infer_answers
 from ..inference.spellings import infer_spellings
-from ..notations import logs
-from ..notations.records import SIZE
-from ..notations.tables import header_of
+from ..mapping.apply import apply
+from ..mapping.cells import Cells
+from ..parsers import logs
+from ..parsers.records import SIZE
+from ..parsers.tables import header_of
 from ..rows.plain import NOT_PLAIN
 from ..vocabulary import UNITS
 from . import coverage
@@ -46,7 +46,7 @@ def read(path: str, data: bytes, format: str, options: Options) -> History:
     return apply(draft.reading(), history)
 
 
-def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[Draft, History]:
+def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[MappingBuilder, History]:
     """Follow the steps of `infer` up to the responses, which are then inferred from all operations."""
     delimiter = _delimiter_of(data)
     guess = _guess_layout(path, format, Scan(data, delimiter, {}, HEAD_RECORDS), options)
@@ -55,7 +55,7 @@ def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple
     selection = Selection(scan, timeline, guess)
     excerpt = Excerpt(path, format, scan, selection.rows(), timeline)
 
-    draft = Draft(options, Reading(records=len(scan)))
+    draft = MappingBuilder(options, FieldMapping(records=len(scan)))
     infer_layout(draft, excerpt)
     layout = draft.reading()
     require((layout.fields, layout.invocations) == (guess.fields, guess.invocations), "the layout changes")
@@ -90,15 +90,15 @@ def _delimiter_of(data: bytes) -> str:
     return delimiter
 
 
-def _guess_layout(path: str, format: str, head: Scan, options: Options) -> Reading:
-    excerpt, draft = Excerpt(path, format, head, range(len(head)), None), Draft(options, Reading())
+def _guess_layout(path: str, format: str, head: Scan, options: Options) -> FieldMapping:
+    excerpt, draft = Excerpt(path, format, head, range(len(head)), None), MappingBuilder(options, FieldMapping())
     require(not is_request(excerpt.records[0]), "an etcd report")
     infer_layout(draft, excerpt)
     coverage.require_supported(draft.reading(), excerpt)
     return draft.reading()
 
 
-def _timestamp_units(reading: Reading) -> dict[str, int]:
+def _timestamp_units(reading: FieldMapping) -> dict[str, int]:
     """The nanoseconds per unit of each timestamp field. An index is scanned like a timestamp."""
     meanings = ("time", "index") if reading.invocations else ("call", "return")
     return {field: UNITS[reading.units.get(each, "ns")] for each in meanings for field in reading.fields.get(each, ())}

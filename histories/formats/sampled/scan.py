@@ -7,10 +7,10 @@ from functools import cached_property
 from typing import Any, Final
 
 from ..._native import _reader
-from ...column_functions import kinds, picked, rows_with, scatter
+from ...column_functions import kinds, rows_with, scatter, take_rows
 from ...value import to_value
-from ..notations.records import Records
-from ..notations.tables import cell_of
+from ..parsers.records import Records
+from ..parsers.tables import cell_of
 from ..rows.plain import decoded_values
 from ..vocabulary import is_blank
 
@@ -108,7 +108,7 @@ class Scan:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
         values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, not self.delimiter))
         if self.delimiter:
-            for place in rows_with(picked(self.types, cells), {CellType.IRREGULAR}):
+            for place in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
                 text = values[place]
                 if text not in self._csv_values:
                     self._csv_values[text] = to_value(cell_of(text.strip(), self.delimiter))
@@ -117,18 +117,18 @@ class Scan:
 
     def by_value(self, column: "array[int]") -> "array[int]":
         """The column with one number for equal values, such as `1` and `1.0`, and with ABSENT for null."""
-        irregular = picked(column, rows_with(picked(self.types, column), {CellType.IRREGULAR, CellType.DECIMAL}))
+        irregular = take_rows(column, rows_with(take_rows(self.types, column), {CellType.IRREGULAR, CellType.DECIMAL}))
         if not irregular:
             return column
         numbers, first_rows = kinds(column)
-        cells = picked(column, first_rows)
+        cells = take_rows(column, first_rows)
         first_cell: dict[Hashable, int] = {None: ABSENT}
-        return picked(array("i", map(first_cell.setdefault, self.values(cells), cells)), numbers)
+        return take_rows(array("i", map(first_cell.setdefault, self.values(cells), cells)), numbers)
 
     @cached_property
     def categories(self) -> "array[int]":
         """A number for each cell. The field mapping treats cells of one category alike, except as names or statuses."""
-        categories = picked(array("i", CellType), array("i", self.types))
+        categories = take_rows(array("i", CellType), array("i", self.types))
         irregular = rows_with(self.types, {CellType.IRREGULAR})
         numbers: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
         found = map(_category, irregular, self.values(irregular))

@@ -9,9 +9,9 @@ from array import array
 from collections.abc import Iterable
 from typing import Final
 
-from ...column_functions import grouped, kinds, picked, rows_with, scatter
-from ...reading import Reading
-from ..field_names import suggested
+from ...column_functions import grouped, kinds, rows_with, scatter, take_rows
+from ...field_mapping import FieldMapping
+from ..field_names import candidate_meanings
 from ..inference.events import SAMPLE
 from ..inference.sample import FIRST_OF_KIND, RARE_VALUES
 from .scan import Scan, require, row_numbers
@@ -34,14 +34,14 @@ class Selection:
         literal_fields: The fields whose values are equal within each shape.
     """
 
-    def __init__(self, scan: Scan, timeline: Timeline, reading: Reading) -> None:
+    def __init__(self, scan: Scan, timeline: Timeline, reading: FieldMapping) -> None:
         self._scan, self._timeline = scan, timeline
         self._all_places = row_numbers(len(timeline.invoked))
         self.literal_fields = {*reading.fields["f"], *reading.fields.get("type", ())}
         of_records = self._record_shapes()
         columns = [timeline.at_invocation(of_records)]
         if reading.invocations:
-            columns.append(picked(of_records, timeline.completions))
+            columns.append(take_rows(of_records, timeline.completions))
         self.shapes, self.examples = kinds(*columns)
         self.places = {*self.examples}
         self._add_rows(self._layout_rows())
@@ -52,7 +52,11 @@ class Selection:
     def rows(self) -> list[int]:
         """The rows of the sample, including all records that are no operations."""
         timeline, places = self._timeline, array("i", self.places)
-        rows = {*picked(timeline.invocations, places), *picked(timeline.completions, places), *timeline.other_rows}
+        rows = {
+            *take_rows(timeline.invocations, places),
+            *take_rows(timeline.completions, places),
+            *timeline.other_rows,
+        }
         require(len(rows) <= max(MAX_RECORDS, MAX_SHARE * len(self._scan)), "too many different records")
         return sorted(rows)
 
@@ -70,13 +74,13 @@ class Selection:
         places = rows_with(self.shapes, {self.shapes[place] for place in like})
         names = {field, *self._scan.inside(field)} & self._scan.cells.keys()
         columns = [self.shapes, *(self._timeline.at_completion(self._scan.cells[name]) for name in names)]
-        self.places.update(picked(places, kinds(*(picked(column, places) for column in columns))[1]))
+        self.places.update(take_rows(places, kinds(*(take_rows(column, places) for column in columns))[1]))
 
     def _record_shapes(self) -> "array[int]":
         scan = self._scan
         as_they_are = self.literal_fields | scan.times.keys()
         columns = (
-            cells if name in as_they_are else picked(scan.categories, cells) for name, cells in scan.cells.items()
+            cells if name in as_they_are else take_rows(scan.categories, cells) for name, cells in scan.cells.items()
         )
         return kinds(*columns)[0]
 
@@ -85,7 +89,7 @@ class Selection:
         scan, timeline = self._scan, self._timeline
         rows = [*range(min(len(scan), SAMPLE + len(timeline.other_rows))), *scan.extreme_rows, *timeline.unsorted_rows]
         for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
-            if suggested(field).keys() & {"f", "remark"}:
+            if candidate_meanings(field).keys() & {"f", "remark"}:
                 rows += kinds(scan.cells[field])[1]
         return rows
 
@@ -93,7 +97,7 @@ class Selection:
         for column in (self._timeline.invocations, self._timeline.completions):
             self.places.update(rows_with(column, {*rows}))
 
-    def _add_first_of_each_name(self, reading: Reading) -> None:
+    def _add_first_of_each_name(self, reading: FieldMapping) -> None:
         """Mirrors `Sample`."""
         names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in reading.fields["f"]))
         places, ends = grouped(names, len(first))

@@ -12,15 +12,15 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import repeat
 from typing import Any, Final
 
-from ...column_functions import kinds, picked, rows_with, scatter
+from ...column_functions import kinds, rows_with, scatter, take_rows
 from ...columns import NO_TIME, numbered
+from ...field_mapping import FieldMapping
 from ...operation import Value
-from ...reading import Reading
 from ...value import to_value
-from ..application.cells import Cells
-from ..application.layout import Layout
-from ..application.operations import operation_fields
-from ..notations.lines import Record
+from ..mapping.cells import Cells
+from ..mapping.layout import Layout
+from ..mapping.operations import operation_fields
+from ..parsers.lines import Record
 from ..rows.table import Table
 from .excerpt import Excerpt
 from .scan import ABSENT, Scan, is_special, require, row_numbers
@@ -46,7 +46,7 @@ class _CompletionPlaceholder(_Placeholder):
 
 
 def templates_of(
-    reading: Reading, excerpt: Excerpt, timeline: Timeline, selection: Selection
+    reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection
 ) -> dict[str, Sequence[Any]]:
     """For each field of an operation, its template for each shape. `stated` marks outputs from a field of their own."""
     record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
@@ -83,7 +83,7 @@ def filled(
     scanned = bisect_left(used, len(scan.types))
     values = scan.values(used[:scanned])
     values += map(filler.values.__getitem__, used[scanned:])
-    return {name: picked(renumbered, columns.pop(name)) for name in VALUE_COLUMNS}, values
+    return {name: take_rows(renumbered, columns.pop(name)) for name in VALUE_COLUMNS}, values
 
 
 class _Filler:
@@ -96,7 +96,7 @@ class _Filler:
 
     def column(self, templates: Sequence[Any]) -> "array[int]":
         constants = [None if [*_placeholders_in(each)] else to_value(each) for each in templates]
-        column = picked(numbered(constants, self.values, self._numbers), self._shapes)
+        column = take_rows(numbered(constants, self.values, self._numbers), self._shapes)
         alike = defaultdict(set)
         for shape, template in enumerate(templates):
             if [*_placeholders_in(template)]:
@@ -110,10 +110,10 @@ class _Filler:
         if isinstance(template, _Placeholder):
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
-            return picked(self._scan.column(template), picked(rows, places))
+            return take_rows(self._scan.column(template), take_rows(rows, places))
         combination, first = kinds(*(self._cells(each, places) for each in _placeholders_in(template)))
-        tuples = [*self._instances(template, picked(places, first))]
-        return picked(numbered(tuples, self.values, self._numbers), combination)
+        tuples = [*self._instances(template, take_rows(places, first))]
+        return take_rows(numbered(tuples, self.values, self._numbers), combination)
 
     def _instances(self, template: Any, places: "array[int]") -> Iterable[Any]:
         if isinstance(template, _Placeholder):

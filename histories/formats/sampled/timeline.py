@@ -1,4 +1,4 @@
-"""Finds the records and the times of each operation in a scanned file, as `application/layout.py` does in a table."""
+"""Finds the records and the times of each operation in a scanned file, as `mapping/layout.py` does in a table."""
 
 from array import array
 from collections.abc import Callable, Sequence
@@ -7,9 +7,9 @@ from typing import Any
 from msgspec import Struct
 
 from ..._native import _reader
-from ...column_functions import GREATER, LESS, among, compared, distinct, kinds, picked, rows_with, scatter
+from ...column_functions import GREATER, LESS, among, compared, distinct, kinds, rows_with, scatter, take_rows
 from ...columns import NO_TIME
-from ...reading import Reading, word
+from ...field_mapping import FieldMapping, option_token
 from ..vocabulary import CONNECT_ERROR, NEMESIS
 from .scan import ABSENT, NULL, NeedsGeneralReaderError, Scan, TimeType, require, row_numbers
 
@@ -30,15 +30,15 @@ class Timeline(Struct, frozen=True):
     """Two events whose lines are not in time order, if there are any."""
 
     def at_invocation(self, column: "array[int]") -> "array[int]":
-        return picked(column, self.invocations)
+        return take_rows(column, self.invocations)
 
     def at_completion(self, column: "array[int]", missing: int = ABSENT) -> "array[int]":
-        cells = picked(column, self.completions)
+        cells = take_rows(column, self.completions)
         scatter(cells, self.incomplete, missing)
         return cells
 
 
-def timeline_of(scan: Scan, reading: Reading, format: str) -> Timeline:
+def timeline_of(scan: Scan, reading: FieldMapping, format: str) -> Timeline:
     """The operations of the file. Raises NeedsGeneralReaderError."""
     names = _first_filled(scan, reading.fields["f"])
     has_name = _flags(scan, names, lambda name: name not in (None, ""))
@@ -46,7 +46,7 @@ def timeline_of(scan: Scan, reading: Reading, format: str) -> Timeline:
         timeline = _of_events(scan, reading, format, names, has_name)
     else:
         timeline = _of_operations(scan, reading, has_name)
-    early_ends = picked(timeline.completed, rows_with(compared(timeline.completed, timeline.invoked), {LESS}))
+    early_ends = take_rows(timeline.completed, rows_with(compared(timeline.completed, timeline.invoked), {LESS}))
     require(early_ends.count(NO_TIME) == len(early_ends), "an operation ends before it begins")
     return timeline
 
@@ -56,22 +56,22 @@ def positions(count: int) -> "array[int]":
     return array("q", range(count))
 
 
-def _of_operations(scan: Scan, reading: Reading, has_name: "array[int]") -> Timeline:
+def _of_operations(scan: Scan, reading: FieldMapping, has_name: "array[int]") -> Timeline:
     calls, ends = reading.fields.get("call", ()), reading.fields.get("return", ())
     require(len(calls) == len(ends) == 1, "no single fields for the start and the end")
     rows = rows_with(has_name, {True})
-    invoked, completed = picked(scan.times[calls[0]], rows), picked(scan.times[ends[0]], rows)
-    for place in rows_with(picked(scan.cells[ends[0]], rows), {TimeType.ZERO}):
+    invoked, completed = take_rows(scan.times[calls[0]], rows), take_rows(scan.times[ends[0]], rows)
+    for place in rows_with(take_rows(scan.cells[ends[0]], rows), {TimeType.ZERO}):
         completed[place] = NO_TIME if invoked[place] > 0 else 0
     return Timeline(rows, rows, invoked, completed, array("i"), rows_with(has_name, {False}))
 
 
-def _of_events(scan: Scan, reading: Reading, format: str, names: "array[int]", has_name: "array[int]") -> Timeline:
+def _of_events(scan: Scan, reading: FieldMapping, format: str, names: "array[int]", has_name: "array[int]") -> Timeline:
     fields = reading.fields
     types = _first_filled(scan, fields["type"])
     is_event = _event_flags(scan, reading, types, has_name)
     rows = rows_with(is_event, {True})
-    invokes = picked(_flags(scan, types, lambda value: word(value) in reading.invocations), rows)
+    invokes = take_rows(_flags(scan, types, lambda value: option_token(value) in reading.invocations), rows)
     times = _event_times(scan, fields.get("time", ()), rows)
     order = _indices(scan, fields["index"], rows) if fields.get("index") else times
     pairs = _reader.pair_events(_owners(scan, fields.get("id") or fields["client"], rows), invokes, order)
@@ -80,14 +80,14 @@ def _of_events(scan: Scan, reading: Reading, format: str, names: "array[int]", h
     first, last, is_sorted, has_abandoned = array("i", pairs[0]), array("i", pairs[1]), *pairs[2:]
     require(not has_abandoned or format != "events", "a process has several operations open")
     incomplete = rows_with(compared(last, first), {LESS})
-    scatter(last, incomplete, picked(first, incomplete))
-    completed = picked(times, last)
+    scatter(last, incomplete, take_rows(first, incomplete))
+    completed = take_rows(times, last)
     scatter(completed, incomplete, NO_TIME)
     inversion = len(rows) if is_sorted else compared(times[:-1], times[1:]).index(GREATER)
     timeline = Timeline(
-        invocations=picked(rows, first),
-        completions=picked(rows, last),
-        invoked=picked(times, first),
+        invocations=take_rows(rows, first),
+        completions=take_rows(rows, last),
+        invoked=take_rows(times, first),
         completed=completed,
         incomplete=incomplete,
         other_rows=rows_with(is_event, {False}),
@@ -99,7 +99,7 @@ def _of_events(scan: Scan, reading: Reading, format: str, names: "array[int]", h
     return timeline
 
 
-def _event_flags(scan: Scan, reading: Reading, types: "array[int]", has_name: "array[int]") -> "array[int]":
+def _event_flags(scan: Scan, reading: FieldMapping, types: "array[int]", has_name: "array[int]") -> "array[int]":
     """For each record, whether it belongs to an operation."""
     require(reading.fields.get("client"), "events without clients")
     is_event = _flags(scan, types, lambda value: value not in (None, CONNECT_ERROR))
@@ -112,26 +112,26 @@ def _event_flags(scan: Scan, reading: Reading, types: "array[int]", has_name: "a
 def _event_times(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
     if not fields:
         return positions(len(rows))
-    times, missing = picked(scan.times[fields[0]], rows), row_numbers(len(rows))
+    times, missing = take_rows(scan.times[fields[0]], rows), row_numbers(len(rows))
     for number, field in enumerate(fields):
         if number:
-            scatter(times, missing, picked(scan.times[field], picked(rows, missing)))
+            scatter(times, missing, take_rows(scan.times[field], take_rows(rows, missing)))
         require(TimeType.NEVER not in distinct(scan.cells[field]), "an event at a time that never came")
-        missing = among(missing, picked(scan.cells[field], rows), {TimeType.MISSING})
+        missing = among(missing, take_rows(scan.cells[field], rows), {TimeType.MISSING})
     require(not missing, "an event without a time")
     return times
 
 
 def _indices(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
-    indices = picked(scan.times[fields[0]], rows)
-    are_integers = distinct(picked(scan.cells[fields[0]], rows)) <= {TimeType.ZERO, TimeType.INTEGER}
+    indices = take_rows(scan.times[fields[0]], rows)
+    are_integers = distinct(take_rows(scan.cells[fields[0]], rows)) <= {TimeType.ZERO, TimeType.INTEGER}
     increases = len(rows_with(compared(indices[:-1], indices[1:]), {LESS})) == len(rows) - 1
     require(are_integers and increases, "indices that do not increase")
     return indices
 
 
 def _owners(scan: Scan, fields: Sequence[str], rows: "array[int]") -> "array[int]":
-    columns = [scan.by_value(picked(scan.column(field), rows)) for field in fields]
+    columns = [scan.by_value(take_rows(scan.column(field), rows)) for field in fields]
     require(not any(rows_with(column, {ABSENT}) for column in columns), "an event without a client or an id")
     return columns[0] if len(columns) == 1 else kinds(*columns)[0]
 
@@ -140,14 +140,14 @@ def _require_repeated(timeline: Timeline, column: "array[int]") -> None:
     """A completion may omit a cell of its invocation, but not contradict it."""
     repeated = timeline.at_completion(column)
     differing = rows_with(compared(timeline.at_invocation(column), repeated), {LESS, GREATER})
-    require(distinct(picked(repeated, differing)) <= {ABSENT, NULL}, "a completion of another operation")
+    require(distinct(take_rows(repeated, differing)) <= {ABSENT, NULL}, "a completion of another operation")
 
 
 def _first_filled(scan: Scan, fields: Sequence[str]) -> "array[int]":
     column = scan.column(fields[0])
     for field in fields[1:]:
         column, gaps = column[:], rows_with(column, {ABSENT, NULL})
-        scatter(column, gaps, picked(scan.column(field), gaps))
+        scatter(column, gaps, take_rows(scan.column(field), gaps))
     return column
 
 
@@ -155,4 +155,4 @@ def _flags(scan: Scan, column: "array[int]", test: Callable[[Any], bool]) -> "ar
     """The result of the test for each row. Each distinct value is tested once."""
     cells, flags = array("i", distinct(column)), array("B", [0]) * len(scan.types)
     scatter(flags, cells, array("B", map(test, scan.values(cells))))
-    return picked(flags, column)
+    return take_rows(flags, column)

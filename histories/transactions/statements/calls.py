@@ -7,12 +7,12 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.application.labels import labels_of
-from ...formats.application.rounding import widened_layout
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ...formats.inference.rounding import infer_rounding
-from ...formats.notations.forms import value_of
-from ...formats.notations.lines import Record
+from ...formats.mapping.labels import labels_of
+from ...formats.mapping.rounding import widened_layout
+from ...formats.parsers.forms import value_of
+from ...formats.parsers.lines import Record
 from ...labels import Labels
 from .fields import kind_of
 from .log import Log
@@ -24,7 +24,7 @@ _Call = tuple[int, int | None, int | None, int | None]
 """The places of the two records of a statement, which are equal if one has both parts, and its two times."""
 
 
-def statements_of(log: Log, draft: Draft) -> tuple[list[Statement], Labels]:
+def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Labels]:
     """The statements in the order of their calls, and the kind of their times. Raises HistoryError."""
     f, client, txn = (first_field(draft, meaning) for meaning in ("f", "client", "txn"))
     kind_named = cache(lambda text: kind_of(text, draft.options))
@@ -47,7 +47,7 @@ def statements_of(log: Log, draft: Draft) -> tuple[list[Statement], Labels]:
     return statements, labels
 
 
-def first_field(draft: Draft, meaning: str) -> Any:
+def first_field(draft: MappingBuilder, meaning: str) -> Any:
     """The field with this meaning; None if there is none, which no record has as a name."""
     return next(iter(draft.having(meaning)), None)
 
@@ -63,7 +63,7 @@ def _why_unknown(text: object, record: Record) -> str:
     return f"unknown statement {str(text)[:40]!r}: use --f to map it to {known}"
 
 
-def _calls(log: Log, draft: Draft) -> tuple[Iterator[_Call], Labels]:
+def _calls(log: Log, draft: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
     if not draft.invocations and not draft.having("call", "return"):
         return ((place, place, None, None) for place in range(len(log.records))), Labels("none")
     f = first_field(draft, "f")

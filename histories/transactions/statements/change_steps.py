@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ...formats.vocabulary import DUPLICATE
 from ...operation import Value
 from ..columns import DELETE, EXISTS
@@ -35,7 +35,7 @@ _UNKNOWN_ROWS: Final = "the rows that this statement changed are unknown: record
 class Changes:
     """Makes the steps that change one table."""
 
-    def __init__(self, reads: Reads, draft: Draft) -> None:
+    def __init__(self, reads: Reads, draft: MappingBuilder) -> None:
         self.reads, self.table, self.possible, self.draft = reads, reads.table, reads.possible, draft
 
     def steps(self, execution: Execution) -> list[Any]:

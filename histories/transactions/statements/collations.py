@@ -9,7 +9,7 @@ from splitbrain.errors import HistoryError
 
 from .execution import Execution
 from .query import SELECT
-from .statement import RESET, SETTING, Blame, Statement
+from .statement import RESET, SETTING, ErrorLocation, Statement
 
 _INEXACT: Final = re.compile(r"(?i)\bcitext\b|collat(?:e|ion\w*)\b(?!\W*(?:to\W+)?(?:c|posix|binary|\w+_bin)\b)")
 
@@ -19,7 +19,7 @@ def has_collation(statements: Sequence[Statement]) -> bool:
     return any(_INEXACT.search(each.text) for each in statements if each.kind in (SETTING, RESET))
 
 
-def require_exact_comparisons(executions: Sequence[Execution], blame: Blame, *, is_collated: bool) -> None:
+def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocation, *, is_collated: bool) -> None:
     """Raises HistoryError for a condition whose text differs from a written one only in case, accents or padding.
 
     Without a collation in the log, the engine may still have one, as MariaDB does by default. That shows only if a
@@ -43,7 +43,7 @@ def require_exact_comparisons(executions: Sequence[Execution], blame: Blame, *, 
             raise HistoryError(f"the collation of the column {name} may treat {text!r} as {min(others)!r}: {advice}")
 
 
-def _written_texts(executions: Sequence[Execution], blame: Blame) -> Iterator[tuple[str, str]]:
+def _written_texts(executions: Sequence[Execution], blame: ErrorLocation) -> Iterator[tuple[str, str]]:
     for each in executions:
         if each.query.verb != SELECT:
             blame.statement = each.statement

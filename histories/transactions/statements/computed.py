@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ...operation import Value
 from ..columns import DELETE, EXISTS, SCAN
 from .query import Line
@@ -32,7 +32,7 @@ OLD: Final = Computed(None, Line())
 """Stands for that old value, in a read before the write."""
 
 
-def settle(transactions: Sequence[Transaction], draft: Draft) -> None:
+def settle(transactions: Sequence[Transaction], draft: MappingBuilder) -> None:
     """Put values in the place of all stand-ins."""
     if not any(step[2] is OLD for each in transactions for statement in each.statements for step in statement.steps):
         return

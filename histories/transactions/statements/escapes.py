@@ -4,10 +4,10 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ..predicates import constant_of, literal_of
-from .answers import decoded
 from .questions import BACKSLASH_ESCAPES
+from .responses import decoded
 from .statement import Statement
 
 _TEXT: Final = re.compile(r"--[^\n]*|/\*.*?\*/|(?P<prefix>\b[eE])?(?P<text>'(?:[^'\\]|''|\\.)*')", re.DOTALL)
@@ -15,7 +15,7 @@ _TEXT: Final = re.compile(r"--[^\n]*|/\*.*?\*/|(?P<prefix>\b[eE])?(?P<text>'(?:[
 _ESCAPED: Final = {"0": "\0", "b": "\b", "n": "\n", "r": "\r", "t": "\t", "Z": "\x1a", "%": r"\%", "_": r"\_"}
 
 
-def undo_escapes(statements: Sequence[Statement], draft: Draft) -> None:
+def undo_escapes(statements: Sequence[Statement], draft: MappingBuilder) -> None:
     """Change the statements whose texts have backslashes, if these are escapes."""
     escaped = [each for each in statements if "\\" in each.text]
     found = (text for each in escaped for text in _TEXT.finditer(each.text))
@@ -29,7 +29,7 @@ def undo_escapes(statements: Sequence[Statement], draft: Draft) -> None:
         each.text = _TEXT.sub(standard, each.text)
 
 
-def _are_escapes(literals: set[str], statements: Sequence[Statement], draft: Draft) -> bool:
+def _are_escapes(literals: set[str], statements: Sequence[Statement], draft: MappingBuilder) -> bool:
     """A log does not name its engine. But its results may show how it stored these literals."""
     if (given := BACKSLASH_ESCAPES.given(draft)) is not None:
         return given

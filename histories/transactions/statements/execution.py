@@ -10,8 +10,8 @@ from splitbrain.errors import HistoryError
 
 from ...operation import Value
 from ..predicates import NULL, Predicate, literal_of, meets, parse
-from .answers import Answer
 from .query import DEFAULT, Query, Term
+from .responses import StatementResult
 from .statement import Statement
 from .table import Key, Row, Table
 
@@ -22,7 +22,7 @@ class Execution(Struct, gc=False):
     statement: Statement
     query: Query
     constants: list[Value]
-    answer: Answer = None  # type: ignore[assignment]
+    answer: StatementResult = None  # type: ignore[assignment]
     table: Table = None  # type: ignore[assignment]
     rows: list[Row] | None = None
     only_key: Key | None = None

@@ -6,15 +6,15 @@ themselves, which the log does not show.
 
 from collections.abc import Sequence
 
-from ...formats.inference.draft import Draft
-from ...formats.vocabulary import reach_of
+from ...formats.inference.draft import MappingBuilder
+from ...formats.vocabulary import rollback_scope
 from ...operation import Value
 from ..step_lists import QUERIES
 from .questions import ERRORS_ABORT
 from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 
 
-def commits_that_end_nothing(statements: Sequence[Statement], draft: Draft) -> set[int]:
+def commits_that_end_nothing(statements: Sequence[Statement], draft: MappingBuilder) -> set[int]:
     """The identities of the failed commits that leave their transaction open."""
     sequels: list[list[Statement]] = []  # each failed commit, and its session's statements up to a begin or an end
     growing: dict[Value, list[Statement]] = {}
@@ -29,13 +29,13 @@ def commits_that_end_nothing(statements: Sequence[Statement], draft: Draft) -> s
     return {id(commit) for commit, *sequel in sequels if _goes_on(commit, sequel, draft, has_begins=has_begins)}
 
 
-def _goes_on(commit: Statement, sequel: Sequence[Statement], draft: Draft, *, has_begins: bool) -> bool:
+def _goes_on(commit: Statement, sequel: Sequence[Statement], draft: MappingBuilder, *, has_begins: bool) -> bool:
     """Whether the statements after a failed commit belong to its transaction."""
     if not sequel or sequel[0].txn != commit.txn or sequel[-1].kind == BEGIN:
         return False
     if sequel[0].kind == COMMIT:
         return True
-    if sequel[0].kind in ENDS or reach_of(commit.error or "") != "statement":
+    if sequel[0].kind in ENDS or rollback_scope(commit.error or "") != "statement":
         return False
     only_reads = all(step[0] in QUERIES for each in sequel for step in each.steps)
     is_shown = has_begins if sequel[-1].kind in ENDS else only_reads

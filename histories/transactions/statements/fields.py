@@ -5,21 +5,15 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Any, Final
 
-from ...formats.application.layout import functions_of
-from ...formats.field_names import (
-    OF_SQL,
-    OF_STATEMENTS,
-    named,
-    stem,
-    suggested,
-)
-from ...formats.inference.draft import Draft
+from ...field_mapping import FieldMapping, Options, field_option
+from ...formats.field_names import OF_SQL, OF_STATEMENTS, candidate_meanings, named, stem
+from ...formats.inference.draft import MappingBuilder
 from ...formats.inference.events import SAMPLE, Events
+from ...formats.inference.hints import invokes
 from ...formats.inference.layout import require_readable_times, take_options
-from ...formats.inference.signs import invokes
-from ...formats.notations.records import BEGINNING
-from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normal, operation
-from ...reading import Options, Reading, field_option
+from ...formats.mapping.layout import functions_of
+from ...formats.parsers.records import BEGINNING
+from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normalize_name, operation
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
 from .log import Log
@@ -49,7 +43,7 @@ def kind_of(name: object, options: Options) -> str | None:
     name = options.get(("f", name), name)
     if kind := sql.kind_of(name):
         return kind
-    plain = normal(name)[0]
+    plain = normalize_name(name)[0]
     boundary = next((kind for kind, names in BOUNDARIES.items() if plain in names), None)
     return boundary or _KINDS.get(plain) or _KINDS.get(operation(name))
 
@@ -69,9 +63,9 @@ def begins_with(text: str, start: str) -> bool:
     return re.match(rf"(?i)\s*{re.escape(start)}(?!\w)", text) is not None
 
 
-def draft_of(log: Log, options: Options) -> Draft:
+def draft_of(log: Log, options: Options) -> MappingBuilder:
     """A reading with the fields that have each meaning. Raises HistoryError for options that do not fit the log."""
-    draft = Draft(options, Reading(records=len(log.records)))
+    draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
     take_options(draft, log.table)
     _give(log, draft, _OF_STATEMENTS)
     _find_times(log, draft)
@@ -80,33 +74,33 @@ def draft_of(log: Log, options: Options) -> Draft:
     return draft
 
 
-def first_draft(log: Log, options: Options) -> Draft:
+def first_draft(log: Log, options: Options) -> MappingBuilder:
     """A reading of the first records, with only the fields of the statement and of its transaction."""
-    draft = Draft(options, Reading(records=len(log.records)))
+    draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
     draft.fields = {each: (options["fields", each],) for each in ("txn", "f") if options.get(("fields", each))}
     draft.fields["none"] = tuple(name for flag, name in options if flag == "none")
     _give(log, draft, ("txn", "f"))
     return draft
 
 
-def is_sql(log: Log, draft: Draft) -> bool:
+def is_sql(log: Log, draft: MappingBuilder) -> bool:
     """Whether the statements of a log are SQL."""
     return any(_has_sql(log, field) for field in draft.having("f"))
 
 
-def is_only_sql(log: Log, draft: Draft) -> bool:
+def is_only_sql(log: Log, draft: MappingBuilder) -> bool:
     """Whether no field names an operation beside the SQL. If one does, the SQL may only say how that was done."""
     names = (name for field in draft.free(named("f", log.names)) for name in _first_values(log, field))
     return is_sql(log, draft) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
 
-def _give(log: Log, draft: Draft, meanings: Sequence[str]) -> None:
+def _give(log: Log, draft: MappingBuilder, meanings: Sequence[str]) -> None:
     for meaning in meanings:
         fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
         draft.give(meaning, *(fitting if meaning in _OF_SEVERAL else [] if draft.having(meaning) else fitting[:1]))
 
 
-def _find_times(log: Log, draft: Draft) -> None:
+def _find_times(log: Log, draft: MappingBuilder) -> None:
     """Find the fields that say when statements ran, if there are any. They may be those of whole transactions."""
     search, rows = Events(draft, log.table), range(min(len(log.records), SAMPLE))
     types = draft.having("type") or [f for f in draft.free(named("type", log.names)) if _has_invocations(log, draft, f)]
@@ -126,12 +120,12 @@ def _find_times(log: Log, draft: Draft) -> None:
             return
 
 
-def _has_invocations(log: Log, draft: Draft, field: str) -> bool:
+def _has_invocations(log: Log, draft: MappingBuilder, field: str) -> bool:
     """Whether a field has a word such as `invoke`. In one that has `begin` and `select`, that is none."""
     return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
 
 
-def _candidates(log: Log, draft: Draft, meaning: str) -> list[str]:
+def _candidates(log: Log, draft: MappingBuilder, meaning: str) -> list[str]:
     """The fields whose names suggest the meaning, the likeliest first. SQL is known in a field of any name."""
     names = OF_STATEMENTS.get(meaning, frozenset())
     if meaning in OF_SQL and is_sql(log, draft):
@@ -141,16 +135,16 @@ def _candidates(log: Log, draft: Draft, meaning: str) -> list[str]:
     return [*dict.fromkeys((*(name for name in own if name in with_sql), *with_sql, *own, *named(meaning, log.names)))]
 
 
-def _fits(log: Log, draft: Draft, meaning: str, field: str) -> bool:
+def _fits(log: Log, draft: MappingBuilder, meaning: str, field: str) -> bool:
     """Whether the values in a field allow the meaning that its name suggests."""
     if meaning == "f":
         return any(kind_of(each, draft.options) in STEPS for each in _first_values(log, field))
-    if meaning == "outcome" and not suggested(field).keys().isdisjoint(("output", "value")):
+    if meaning == "outcome" and not candidate_meanings(field).keys().isdisjoint(("output", "value")):
         return _has_outcomes_of_reads(log, draft, field)
     return True
 
 
-def _has_outcomes_of_reads(log: Log, draft: Draft, field: str) -> bool:
+def _has_outcomes_of_reads(log: Log, draft: MappingBuilder, field: str) -> bool:
     """Whether a field such as `result` says `ok` or `timeout` for reads, whose values are in another field."""
     if len({*named("output", log.names), *named("value", log.names)}) < 2:
         return False

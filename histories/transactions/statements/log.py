@@ -12,12 +12,12 @@ from splitbrain.errors import HistoryError
 
 from ...formats.detect import is_edn
 from ...formats.error_texts import text_of_error
-from ...formats.field_names import LISTS, OF_STATEMENTS, stem, suggested
-from ...formats.notations import edn
-from ...formats.notations.forms import value_of
-from ...formats.notations.lines import Record, Source
-from ...formats.notations.records import BEGINNING, SIZE, Records, beginning, fields_of
-from ...formats.notations.variants import without_variants
+from ...formats.field_names import LISTS, OF_STATEMENTS, candidate_meanings, stem
+from ...formats.parsers import edn
+from ...formats.parsers.forms import value_of
+from ...formats.parsers.lines import Record, Source
+from ...formats.parsers.records import BEGINNING, SIZE, Records, beginning, fields_of
+from ...formats.parsers.variants import without_variants
 from ...formats.rows.table import Table
 from ...time_limit import in_time
 from ...value import SCALARS
@@ -118,7 +118,7 @@ def _with_error_texts(record: Record) -> Record:
     """The record with a text for each error that is an object. One with only nulls in it is no error."""
 
     def converted(name: str, value: Record) -> Any:
-        if "error" in suggested(name):
+        if "error" in candidate_meanings(name):
             return text_of_error(value) if any(value.values()) else None
         return value if _is_data(name, value) else _with_error_texts(value)
 
@@ -127,6 +127,8 @@ def _with_error_texts(record: Record) -> Record:
 
 def _is_data(name: str, value: Record) -> bool:
     is_named = stem(name) in LISTS | OF_STATEMENTS["rows"] | OF_STATEMENTS["input"]
-    is_answer = not suggested(name).keys().isdisjoint(("value", "output"))
-    has_fields = any(stem(str(each)) in OF_STATEMENTS["rows"] or "error" in suggested(str(each)) for each in value)
+    is_answer = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
+    has_fields = any(
+        stem(str(each)) in OF_STATEMENTS["rows"] or "error" in candidate_meanings(str(each)) for each in value
+    )
     return (is_named or is_answer) and not has_fields

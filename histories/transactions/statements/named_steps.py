@@ -6,23 +6,23 @@ from typing import Any
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
-from ...formats.notations.forms import value_of
+from ...field_mapping import ALL
+from ...formats.inference.draft import MappingBuilder
+from ...formats.parsers.forms import value_of
 from ...formats.vocabulary import DUPLICATE, operation, stems
 from ...operation import Value
-from ...reading import ALL
 from ..columns import APPEND, DELETE, EXISTS, SCAN
-from .answers import Answer, Answers, decoded
 from .column_types import as_number
 from .fields import is_select_without_table
 from .questions import COUNTS_UNCHANGED
-from .statement import READ, STEPS, WRITE, Blame, Statement
+from .responses import Answers, StatementResult, decoded
+from .statement import READ, STEPS, WRITE, ErrorLocation, Statement
 
 
-def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
+def add_steps(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
     """Give each statement its outcome and its steps. Raises HistoryError for one that does not show what was done."""
     reader = _Reader(statements, draft)
-    with Blame(path) as blame:
+    with ErrorLocation(path) as blame:
         for blame.statement in statements:
             reader.read(blame.statement)
     reader.answers.ask()
@@ -30,7 +30,7 @@ def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
 
 
 class _Reader:
-    def __init__(self, statements: Sequence[Statement], draft: Draft) -> None:
+    def __init__(self, statements: Sequence[Statement], draft: MappingBuilder) -> None:
         self.draft = draft
         self.written = {self._key_and_value(each)[1] for each in statements if each.kind in (WRITE, APPEND)}
         self.answers = Answers(draft, statements, self.written)
@@ -83,7 +83,7 @@ class _Reader:
             raise HistoryError(f"this {statement.text} has a predicate: {advice}")
         return key
 
-    def _query(self, statement: Statement, answer: Answer) -> Any:
+    def _query(self, statement: Statement, answer: StatementResult) -> Any:
         if not self.draft.having("output", "value", "rows"):
             raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
         result = None if self._cell(statement, "found") is False else value_of(answer.result)
@@ -106,7 +106,7 @@ class _Reader:
         bounds = key if isinstance(key, tuple) else (key if low is None else low, high)
         return (*bounds, where) if where else bounds
 
-    def _change(self, statement: Statement, answer: Answer) -> Iterator[Any]:
+    def _change(self, statement: Statement, answer: StatementResult) -> Iterator[Any]:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
         kind, key = statement.kind, self._key(statement)
         if kind != DELETE and not self.draft.having("input", "value"):
@@ -129,7 +129,7 @@ class _Reader:
         if count != 0:
             yield kind, key, value
 
-    def _count(self, statement: Statement, answer: Answer) -> int | None:
+    def _count(self, statement: Statement, answer: StatementResult) -> int | None:
         """The number of rows that a change has found or made; None if the log does not say."""
         if statement.outcome != "ok":
             return None
@@ -147,7 +147,7 @@ class _Reader:
         return meant == "create"
 
 
-def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft: Draft) -> None:
+def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft: MappingBuilder) -> None:
     """Ask whether a read of "10" has seen the write of 10, or the other way round."""
     by_number = {as_number(value): value for value in written}
 

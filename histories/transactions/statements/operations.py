@@ -6,8 +6,8 @@ from typing import Any
 
 from msgspec import Struct
 
-from ...formats.inference.draft import Draft
-from ...formats.rows.moments import in_time_order
+from ...formats.inference.draft import MappingBuilder
+from ...formats.rows.time_order import in_time_order
 from ...operation import Operation, Outcome, Value
 from ..columns import DELETE, EXISTS
 from ..session_files import request_of
@@ -36,7 +36,9 @@ class _Part(Struct, frozen=True, gc=False):
         return None if self.outcome == "info" else max(self.call, *[each.return_ or 0 for each in self.statements])
 
 
-def operations_of(transactions: Sequence[Transaction], draft: Draft) -> tuple[list[Operation], list[tuple[int, str]]]:
+def operations_of(
+    transactions: Sequence[Transaction], draft: MappingBuilder
+) -> tuple[list[Operation], list[tuple[int, str]]]:
     """The operations in the order of their calls, and the name of the session or transaction of each process."""
     _drop_implied(transactions)
     parts = [part for transaction in transactions for part in _parts(transaction, draft)]
@@ -81,7 +83,7 @@ def _drop_implied(transactions: Sequence[Transaction]) -> None:
                     statement.steps = tuple(step for step in statement.steps if step != (f, key, None))
 
 
-def _parts(transaction: Transaction, draft: Draft) -> Iterator[_Part]:
+def _parts(transaction: Transaction, draft: MappingBuilder) -> Iterator[_Part]:
     """The operation of a transaction. If the reads of statements that did not commit count, these follow it."""
     statements, outcome = transaction.statements, transaction.outcome
     steps = tuple(step for each in statements for step in _steps(each, outcome))

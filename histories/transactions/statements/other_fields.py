@@ -8,11 +8,11 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.field_names import CIRCUMSTANCES, HARMLESS, MACHINES, QUALIFIERS, stem, suggested
-from ...formats.inference.draft import Draft
-from ...formats.notations.times import is_recent, is_time, zone_of
+from ...field_mapping import UnsupportedChoice, field_option, option_token
+from ...formats.field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, MACHINES, QUALIFIERS, candidate_meanings, stem
+from ...formats.inference.draft import MappingBuilder
+from ...formats.parsers.times import is_recent, is_time, zone_of
 from ...formats.vocabulary import UNITS, known_meaning
-from ...reading import Doubt, field_option, word
 from .log import Log
 from .remarks import FEW, tells_of_trouble
 from .statement import BEGIN, COMMIT, STEPS, Statement
@@ -20,16 +20,16 @@ from .statement import BEGIN, COMMIT, STEPS, Statement
 _TIMES: Final = frozenset(("time", "call", "return", "duration"))
 _REMARKS: Final = _TIMES | {"f", "client", "node", "id", "index", "remark"}
 
-_MEANS_MORE: Final = Doubt(
+_MEANS_MORE: Final = UnsupportedChoice(
     "a part of the statement or of its response",
     "name it in --fields as outcome, error, rows, output, table, low, high or where",
 )
-_MEANS_TIMES: Final = Doubt(
+_MEANS_TIMES: Final = UnsupportedChoice(
     "when statements ran", "name the fields in --fields as call, return or duration", only_adds=True
 )
 
 
-def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) -> list[str]:
+def account_for_others(log: Log, draft: MappingBuilder, statements: Sequence[Statement]) -> list[str]:
     """Ask about the fields that could change the verdict. Returns a warning about the other unknown ones.
 
     Fields with texts get the meaning `remark`, because these may report a failure. Raises HistoryError for a field
@@ -44,7 +44,7 @@ def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) 
     passed_over = []
     for field in others:
         values = log.values(field)
-        if (stem(field) in QUALIFIERS or "expected" in suggested(field)) and values:
+        if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
             advice = f"if it changes no result, pass --fields none={field}"
             raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
@@ -62,12 +62,14 @@ def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) 
     return [f"unknown fields were ignored: {', '.join(passed_over)}"] if passed_over else []
 
 
-def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
+def _doubt_times(log: Log, draft: MappingBuilder, fields: Sequence[str]) -> None:
     """Ask if a log without times has a clock, and a second field that may be one or a duration.
 
     A single clock orders nothing, since it may be read before a statement begins or after it has ended.
     """
-    columns = {field: log.values(field) for field in fields if suggested(field).keys() <= _TIMES or _is_named(field)}
+    columns = {
+        field: log.values(field) for field in fields if candidate_meanings(field).keys() <= _TIMES or _is_named(field)
+    }
     pairs = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
     columns = {field: values for field, values in columns.items() if values and all(map(_may_be_time, values[:100]))}
     measured = [field for field, values in columns.items() if _is_named(field) or len({*values}) > 1]
@@ -87,7 +89,7 @@ def _is_interval(value: Any) -> bool:
 
 
 def _is_named(field: str) -> bool:
-    return not _TIMES.isdisjoint(suggested(field))
+    return not _TIMES.isdisjoint(candidate_meanings(field))
 
 
 def _is_clock(values: Sequence[Any]) -> bool:
@@ -97,7 +99,9 @@ def _is_clock(values: Sequence[Any]) -> bool:
 
 
 def _is_harmless(field: str) -> bool:
-    return stem(field) in HARMLESS | MACHINES | CIRCUMSTANCES or not _REMARKS.isdisjoint(suggested(field))
+    return stem(field) in IGNORABLE_FIELDS | MACHINES | CIRCUMSTANCES or not _REMARKS.isdisjoint(
+        candidate_meanings(field)
+    )
 
 
 def _cell(statement: Statement, field: str) -> Any:
@@ -110,7 +114,9 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
     A field of `begin` alone says how the transaction runs. A field that has one value everywhere says nothing, and
     one that is everywhere with many values is a measurement, unless these are lists, as rows are.
     """
-    on_steps, on_commits = ({word(_cell(s, field)) for s in statements if s.kind in k} for k in (STEPS, (COMMIT,)))
+    on_steps, on_commits = (
+        {option_token(_cell(s, field)) for s in statements if s.kind in k} for k in (STEPS, (COMMIT,))
+    )
     if (
         1 < len(on_commits) <= FEW
         or "false" in on_commits
@@ -127,6 +133,6 @@ def _may_group(field: str, statements: Sequence[Statement]) -> bool:
     """Whether the field may be the id of a transaction: a session keeps each value for a while, and never returns."""
     if _is_harmless(field) or any(each.kind in (BEGIN, COMMIT) for each in statements):
         return False
-    cells = [(str(each.session), word(_cell(each, field))) for each in statements]
+    cells = [(str(each.session), option_token(_cell(each, field))) for each in statements]
     runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda each: each[0])))
     return len({session for session, _ in cells}) < len(runs) < len(cells) and max(runs.values()) == 1

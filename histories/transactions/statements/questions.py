@@ -4,8 +4,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...formats.inference.draft import Draft
-from ...reading import Question
+from ...field_mapping import Ambiguity
+from ...formats.inference.draft import MappingBuilder
 
 
 class YesOrNo(Struct, frozen=True):
@@ -19,7 +19,7 @@ class YesOrNo(Struct, frozen=True):
     only_excuses: bool = False
     """Whether the other answer can only remove violations."""
 
-    def given(self, draft: Draft) -> bool | None:
+    def given(self, draft: MappingBuilder) -> bool | None:
         """The answer of the user, if there is one."""
         said = draft.options.get(("answers", self.name))
         if said not in ("true", "false"):
@@ -27,19 +27,19 @@ class YesOrNo(Struct, frozen=True):
         draft.used.add(self.name)
         return self.settle(draft, answer=said == "true")
 
-    def settle(self, draft: Draft, *, answer: bool) -> bool:
+    def settle(self, draft: MappingBuilder, *, answer: bool) -> bool:
         """Note an answer that is certain, so that the reading shows it."""
         draft.outcomes.setdefault("", {})[self.name] = str(answer).lower()
         return answer
 
-    def ask(self, draft: Draft) -> bool:
+    def ask(self, draft: MappingBuilder) -> bool:
         """The answer of the user. Without one it is the usual answer, and the draft notes the question."""
         if (given := self.given(draft)) is not None:
             return given
         choices = [(self.yes, "true"), (self.no, "false")]
         ordered = choices if self.usual else choices[::-1]
         options = {label: {("answers", self.name): answer} for label, answer in ordered}
-        draft.questions.setdefault(self.subject, Question(self.subject, options, only_excuses=self.only_excuses))
+        draft.questions.setdefault(self.subject, Ambiguity(self.subject, options, only_excuses=self.only_excuses))
         return self.usual
 
 

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from splitbrain.errors import HistoryError
 from splitbrain.support.garbage_collection import without_collector
 
-from ...formats.inference.draft import Draft
+from ...field_mapping import NO_OPTIONS, Options, UnsupportedChoice
+from ...formats.inference.draft import MappingBuilder
 from ...formats.vocabulary import operation
 from ...history import History
-from ...reading import NO_OPTIONS, Doubt, Options
 from . import computed, fields, named_steps, questions, uncounted
 from .calls import first_field, statements_of
 from .log import Log, first_records, whole
@@ -23,7 +23,9 @@ from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, STEPS
 
 _NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
 _NO_BOUNDARIES: Final = "the file has no `begin` and no `commit`, so each statement counts as a transaction"
-_UNRECORDED: Final = Doubt("in transactions that the log lacks", "record each begin, commit and rollback too")
+_UNRECORDED: Final = UnsupportedChoice(
+    "in transactions that the log lacks", "record each begin, commit and rollback too"
+)
 _OF_TRANSACTIONS: Final = (
     r"(?i)\bfor (?:no key |key )?(?:update|share)\b|in share mode|^\s*savepoint\b"
     r"|could not serialize|serialization.?failure|deadlock|transaction is aborted|\b40001$"
@@ -51,7 +53,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
             return None  # other operations, of which the general reader asks whether the field groups them
 
 
-def _has_groups(log: Log, draft: Draft) -> bool:
+def _has_groups(log: Log, draft: MappingBuilder) -> bool:
     """Whether some id of a transaction belongs to several statements."""
     statements, _ = statements_of(log, fields.draft_of(log, draft.options))
     ids = [(each.session, each.txn) for each in statements if each.txn is not None]
@@ -87,7 +89,7 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     return history.with_reader(partial(_history, log, options)) if reading.questions else history
 
 
-def _doubt_autocommit(statements: list[Statement], draft: Draft, path: str) -> list[str]:
+def _doubt_autocommit(statements: list[Statement], draft: MappingBuilder, path: str) -> list[str]:
     """The note for a log without `begin` and `commit`. Django's `execute_wrapper`, for example, sees neither."""
     question = questions.AUTOCOMMIT
     if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or question.given(draft):
@@ -99,7 +101,7 @@ def _doubt_autocommit(statements: list[Statement], draft: Draft, path: str) -> l
     return [_NO_BOUNDARIES]
 
 
-def _add_steps(statements: list[Statement], log: Log, draft: Draft) -> str:
+def _add_steps(statements: list[Statement], log: Log, draft: MappingBuilder) -> str:
     """Give the statements their outcomes and steps. Returns what these lack, if that could hide a violation."""
     if not fields.is_sql(log, draft):
         named_steps.add_steps(statements, draft, log.path)
@@ -109,7 +111,7 @@ def _add_steps(statements: list[Statement], log: Log, draft: Draft) -> str:
     return sql_steps.add_steps(statements, draft, log.path)
 
 
-def _draft(log: Log, options: Options) -> Draft:
+def _draft(log: Log, options: Options) -> MappingBuilder:
     """The reading of the fields, with the options that hold whether or not the log raises their question."""
     draft = fields.draft_of(log, options)
     for question in questions.ALL:

@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from ...formats.application.cells import failure_in
 from ...formats.error_texts import is_lost
-from ...formats.field_names import CIRCUMSTANCES, HARMLESS, stem, suggested
-from ...formats.notations.lines import Record
-from ...formats.vocabulary import REFUSED, is_blank, known_meaning, reach_of
+from ...formats.field_names import CIRCUMSTANCES, IGNORABLE_FIELDS, candidate_meanings, stem
+from ...formats.mapping.cells import failure_in
+from ...formats.parsers.lines import Record
+from ...formats.vocabulary import REFUSED, is_blank, known_meaning, rollback_scope
 from .statement import BEGIN, COMMIT, Statement
 
 FEW: Final = 8
@@ -33,15 +33,19 @@ class Remarks:
         elif self.usual - {""} or "" not in everywhere:  # the recorder has texts for successes, perhaps one per kind
             most = (form for own in forms.values() for form, times in own.items() if 2 * times > own.total())
             self.usual.update(form for form in most if not tells_of_trouble(form))
-        is_message = suggested(field).keys() <= {"remark"} or "remark" in suggested(field)
-        is_message = is_message and stem(field) not in HARMLESS | CIRCUMSTANCES
+        is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
+        is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CIRCUMSTANCES
         self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)
         """Whether an unknown text may be a word for an outcome."""
 
     def doubtful(self, record: Record) -> str | None:
         """The text of a record, if it may report a failure."""
         text = record.get(self.field)
-        if not isinstance(text, str) or is_blank(text) or (self._form(record) in self.usual and not reach_of(text)):
+        if (
+            not isinstance(text, str)
+            or is_blank(text)
+            or (self._form(record) in self.usual and not rollback_scope(text))
+        ):
             return None
         return text if tells_of_trouble(text) or (self.has_words and known_meaning(text) != "ok") else None
 
@@ -56,7 +60,7 @@ def tells_of_trouble(text: object) -> bool:
 
 @lru_cache(4096)
 def _tells_of_trouble(text: str) -> bool:
-    return bool(reach_of(text) or re.search(REFUSED, text) or failure_in(text) or is_lost(text))
+    return bool(rollback_scope(text) or re.search(REFUSED, text) or failure_in(text) or is_lost(text))
 
 
 @lru_cache(4096)

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
-from ...reading import Doubt
+from ...field_mapping import UnsupportedChoice
+from ...formats.inference.draft import MappingBuilder
 from ..predicates import NULL
 from .column_types import (
     OTHER,
@@ -26,13 +26,13 @@ from .column_types import (
 from .execution import Execution
 from .query import SELECT, STAR, Formula, Query
 from .questions import ROWS_REORDERED
-from .statement import Blame
+from .statement import ErrorLocation
 from .table import Row
 
 _CELLS: Final = frozenset((int, float, str, bool))
 
 
-def read_result(execution: Execution, draft: Draft) -> None:
+def read_result(execution: Execution, draft: MappingBuilder) -> None:
     """Set the rows of an execution, or its count if the result is one. Raises HistoryError."""
     query, answer = execution.query, execution.answer
     if execution.statement.outcome != "ok":
@@ -85,7 +85,7 @@ def unify_types(executions: Sequence[Execution]) -> None:
     executions[0].table.defaults = defaults
 
 
-def require_same_spelling(executions: Sequence[Execution], blame: Blame) -> None:
+def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation) -> None:
     """Raises HistoryError for a value in a result that may be a written one, as the engine has stored it."""
     table = executions[0].table
     has_fractions = any(float in map(type, each.constants) for each in executions)
@@ -108,7 +108,7 @@ def require_same_spelling(executions: Sequence[Execution], blame: Blame) -> None
             raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
 
 
-def doubt_order(execution: Execution, draft: Draft) -> None:
+def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
     """Ask about rows in a wrong order. No isolation level speaks of it, so it cannot make a log invalid."""
     query, rows = execution.query, execution.rows or ()
     cells = [row[query.order] for row in rows if query.order in row]
@@ -119,7 +119,7 @@ def doubt_order(execution: Execution, draft: Draft) -> None:
         raise HistoryError(why)
     if question.given(draft) is None:
         choices = {question.yes: {("answers", question.name): "true"}}
-        draft.ask(question.subject, choices, Doubt(question.no, why, only_adds=True))
+        draft.ask(question.subject, choices, UnsupportedChoice(question.no, why, only_adds=True))
 
 
 def count_in(result: Any) -> int | None:

@@ -10,7 +10,7 @@ from ..predicates import VALUES
 from .column_types import as_number
 from .execution import Execution
 from .query import INSERT, STAR, Definition, Query
-from .statement import Blame
+from .statement import ErrorLocation
 from .table import Table
 
 KEYS: Final = ("id", "key", "k")
@@ -19,7 +19,7 @@ KEYS: Final = ("id", "key", "k")
 _CREATE: Final = "begin the log with its `create table`"
 
 
-def table_of(definition: Definition | None, executions: Sequence[Execution], blame: Blame) -> Table:
+def table_of(definition: Definition | None, executions: Sequence[Execution], blame: ErrorLocation) -> Table:
     """The table of these executions. Raises HistoryError if they do not fit it, or leave its columns open."""
     first: dict[Query, Execution] = {}
     for each in executions:

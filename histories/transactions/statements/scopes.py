@@ -11,14 +11,14 @@ from ...operation import Value
 from .execution import Execution
 from .sql import without_comments
 from .sql_parser import definition_of
-from .statement import RESET, SETTING, Blame, Statement
+from .statement import RESET, SETTING, ErrorLocation, Statement
 
 _CHOICE: Final = re.compile(r"(?i)\s*(?:use\b|set\s+(?:\w+\s+)?(?:search_path|schema|database)\s*(?:=|to\b))\W*(\w+)")
 _TEMPORARY: Final = re.compile(r"(?i)\s*create\s[\w\s]*?\btemp(?:orary)?\s+table\b")
 
 
 def require_one_scope(
-    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: Blame
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
 ) -> None:
     """Raises HistoryError if the statements with one table's name may have used different tables.
 

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
-from ...formats.vocabulary import reach_of
+from ...formats.inference.draft import MappingBuilder
+from ...formats.vocabulary import rollback_scope
 from ...operation import Outcome, Value
 from ..columns import SCAN
 from ..step_lists import QUERIES
@@ -23,7 +23,7 @@ from .questions import AUTOCOMMIT, AUTOCOMMIT_SESSIONS, BEGIN_COMMITS, BEGIN_END
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
 
 _REACHES: Final = ("statement", None, "until the end", "transaction")
-"""How far an error may reach (see `reach_of`), the shortest first."""
+"""How far an error may reach (see `rollback_scope`), the shortest first."""
 
 _NOT_SQLITE: Final = re.compile(r"(?i)%s\b|%\(|\$\d|\bfor (?:update|share)\b|^\s*set\s")
 
@@ -38,7 +38,7 @@ class Transaction(Struct, frozen=True, gc=False):
     outcome: Outcome
 
 
-def transactions_of(statements: Sequence[Statement], draft: Draft, path: str) -> list[Transaction]:
+def transactions_of(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> list[Transaction]:
     """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
     found = [*_Sessions(statements, draft, path).transactions()]
     for each in found if any(statement.is_in_batch for statement in statements) else ():
@@ -49,7 +49,7 @@ def transactions_of(statements: Sequence[Statement], draft: Draft, path: str) ->
 class _Sessions:
     """Follows the sessions through a log. `running` has their open transactions, `loose` their other statements."""
 
-    def __init__(self, statements: Sequence[Statement], draft: Draft, path: str) -> None:
+    def __init__(self, statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
         self.statements, self.draft, self.path = statements, draft, path
         kinds = {each.kind for each in statements}
         self.has_begins, self.has_commits = BEGIN in kinds, COMMIT in kinds
@@ -159,7 +159,7 @@ class _Sessions:
         reach: list[str | None] = []
         for place, each in enumerate(group):
             if each.outcome == "fail" or (each.outcome == "info" and each.error and not _writes(each)):
-                reach.append(reach_of(each.error or ""))
+                reach.append(rollback_scope(each.error or ""))
             elif reach and each.kind != ROLLBACK:
                 if self._has_ended(max(reach, key=_REACHES.index), each):
                     yield Transaction(group[:place], "fail")
@@ -213,7 +213,7 @@ def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
 def _is_open(group: Sequence[Statement]) -> bool:
     """Whether a transaction has done something, and no error may have ended it or its connection."""
     troubles = (each for each in group if each.outcome != "ok")
-    is_intact = all(each.outcome == "fail" and reach_of(each.error or "") == "statement" for each in troubles)
+    is_intact = all(each.outcome == "fail" and rollback_scope(each.error or "") == "statement" for each in troubles)
     return is_intact and any(each.kind in STEPS for each in group)
 
 
@@ -225,6 +225,6 @@ def _may_be_of_sqlite(statements: Sequence[Statement]) -> bool:
     """Whether the log is in SQL, and has no tag, error, placeholder or setting that only other engines know."""
     steps = [each for each in statements if each.kind in STEPS]
     has_tags = any(each.has_tag for each in steps)
-    has_errors = any(reach_of(each.error) not in (None, "statement") for each in statements if each.error)
+    has_errors = any(rollback_scope(each.error) not in (None, "statement") for each in statements if each.error)
     has_dialect = any(_NOT_SQLITE.search(each.text) for each in statements)
     return any(sql.kind_of(each.text) in STEPS for each in steps) and not (has_tags or has_errors or has_dialect)

@@ -9,13 +9,12 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ...operation import Value
 from ...time_limit import in_time
 from ..columns import DELETE, SCAN
 from ..predicates import NULL, literal_of
 from . import results, sql
-from .answers import Answer, Answers, decoded
 from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
 from .collations import has_collation, require_exact_comparisons
@@ -27,22 +26,23 @@ from .possible_rows import PossibleRows, written_by
 from .query import INSERT, SELECT, STAR, Definition, Formula, Query
 from .questions import COMPUTED_IN_ORDER
 from .read_steps import Reads
+from .responses import Answers, StatementResult, decoded
 from .schema import KEYS, table_of
 from .scopes import require_one_scope
 from .sql_parser import query_of
-from .statement import SETTING, STEPS, WRITE, Blame, Statement
+from .statement import SETTING, STEPS, WRITE, ErrorLocation, Statement
 from .table import Key, Table
 from .table_setup import definitions_in, without_setup
 
 
-def add_steps(statements: list[Statement], draft: Draft, path: str) -> str:
+def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> str:
     """Give each statement its outcome and its steps. One with several sets of parameters becomes several.
 
     Returns what the steps lack, if that could hide a violation. Raises HistoryError for a statement that does not show
     what was done.
     """
     undo_escapes(statements, draft)
-    with Blame(path) as blame:
+    with ErrorLocation(path) as blame:
         executions = _answered(statements, draft, blame)
         by_table: dict[str, list[Execution]] = defaultdict(list)
         for each in without_setup(statements, executions, blame):
@@ -60,7 +60,7 @@ def add_steps(statements: list[Statement], draft: Draft, path: str) -> str:
     return lacking
 
 
-def _answered(statements: list[Statement], draft: Draft, blame: Blame) -> list[Execution]:
+def _answered(statements: list[Statement], draft: MappingBuilder, blame: ErrorLocation) -> list[Execution]:
     """Parse the statements, and read their answers."""
     parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
     batches: list[list[Execution] | None] = []
@@ -112,7 +112,7 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     return constants
 
 
-def _share(batch: Sequence[Execution], answer: Answer) -> None:
+def _share(batch: Sequence[Execution], answer: StatementResult) -> None:
     """Make a statement of each execution, with its share of the answer. Drivers give the sum of the counts."""
     first, count, result = batch[0], answer.count, answer.result
     if not first.query.shown and results.count_in(result) is not None:
@@ -124,10 +124,10 @@ def _share(batch: Sequence[Execution], answer: Answer) -> None:
         raise HistoryError(UNEVEN_BATCH)
     for place, each in enumerate(batch):
         each.statement = replace(each.statement, is_in_batch=True)
-        each.answer = Answer(count and share, [result[place]] if has_row_each else None)
+        each.answer = StatementResult(count and share, [result[place]] if has_row_each else None)
 
 
-def _require_distinct(by_table: dict[str, list[Execution]], blame: Blame) -> None:
+def _require_distinct(by_table: dict[str, list[Execution]], blame: ErrorLocation) -> None:
     """Raises HistoryError if a table is named both with a schema and without one."""
     for name, own in by_table.items():
         if (short := name.partition(".")[2]) in by_table:
@@ -135,7 +135,9 @@ def _require_distinct(by_table: dict[str, list[Execution]], blame: Blame) -> Non
             raise HistoryError(f"{name} and {short} may be one table or two: name the schema in all statements")
 
 
-def _with_rows(definition: Definition | None, executions: Sequence[Execution], draft: Draft, blame: Blame) -> Table:
+def _with_rows(
+    definition: Definition | None, executions: Sequence[Execution], draft: MappingBuilder, blame: ErrorLocation
+) -> Table:
     """The table of these executions, which get it and the rows of their results."""
     table = table_of(definition, executions, blame)
     for each in executions:
@@ -159,7 +161,7 @@ def _makes_keys(execution: Execution) -> bool:
     return execution.query.verb == INSERT or not execution.query.assigned.keys().isdisjoint(execution.table.key)
 
 
-def _with_older_row(executions: Sequence[Execution], blame: Blame) -> Execution | None:
+def _with_older_row(executions: Sequence[Execution], blame: ErrorLocation) -> Execution | None:
     """The first execution that has found a row which the log does not insert."""
     table, inserted = executions[0].table, set[Key | None]((None,))
     for each in executions:
@@ -175,7 +177,11 @@ def _with_older_row(executions: Sequence[Execution], blame: Blame) -> Execution 
 
 
 def _choose_columns(
-    table: Table, definition: Definition | None, executions: Sequence[Execution], draft: Draft, blame: Blame
+    table: Table,
+    definition: Definition | None,
+    executions: Sequence[Execution],
+    draft: MappingBuilder,
+    blame: ErrorLocation,
 ) -> str:
     """Find the columns on which answers depend. Returns why some of them are not judged, if that is so."""
     queries = {each.query: each for each in executions}
@@ -207,7 +213,7 @@ def _returns(query: Query, column: str) -> bool:
     return column in query.shown or STAR in query.shown
 
 
-def _add_steps(table: Table, executions: Sequence[Execution], draft: Draft, blame: Blame) -> None:
+def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuilder, blame: ErrorLocation) -> None:
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
     if not table.is_plain and not is_set_up and (older := _with_older_row(executions, blame)):
         blame.statement = older.statement
@@ -231,7 +237,7 @@ def _add_steps(table: Table, executions: Sequence[Execution], draft: Draft, blam
     _require_key(table, executions, blame)
 
 
-def _require_key(table: Table, executions: Sequence[Execution], blame: Blame) -> None:
+def _require_key(table: Table, executions: Sequence[Execution], blame: ErrorLocation) -> None:
     """Raises HistoryError if two rows share a key, and the log does not show that it is one.
 
     Else the second insert is a violation. A column is a key if it is declared so, or has the name of a key. So is the

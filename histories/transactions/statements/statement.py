@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from splitbrain.errors import HistoryError
 
-from ...formats.notations.lines import Record
+from ...formats.parsers.lines import Record
 from ...operation import Outcome, Value
 from ..columns import APPEND, DELETE, SCAN
 
@@ -53,7 +53,7 @@ class Statement(Struct, gc=False):
     """The key of an insert that was refused because its row was there."""
 
 
-class Blame:
+class ErrorLocation:
     """Adds the line of the `statement` that is being read to a HistoryError."""
 
     statement: Statement
@@ -61,7 +61,7 @@ class Blame:
     def __init__(self, path: str) -> None:
         self.path = path
 
-    def __enter__(self) -> "Blame":
+    def __enter__(self) -> "ErrorLocation":
         return self
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:

@@ -11,10 +11,12 @@ from ..columns import DELETE
 from .execution import Execution
 from .query import INSERT, SELECT, Definition
 from .sql_parser import definition_of, emptied_by
-from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, Blame, Statement
+from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, ErrorLocation, Statement
 
 
-def without_setup(statements: Sequence[Statement], executions: Sequence[Execution], blame: Blame) -> list[Execution]:
+def without_setup(
+    statements: Sequence[Statement], executions: Sequence[Execution], blame: ErrorLocation
+) -> list[Execution]:
     """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
     place = dict(zip(map(id, statements), count()))
     by_table: dict[str, list[Execution]] = defaultdict(list)
@@ -34,7 +36,7 @@ def without_setup(statements: Sequence[Statement], executions: Sequence[Executio
 
 
 def definitions_in(
-    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: Blame
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
 ) -> dict[str, Definition]:
     """The last definition of each table before its use. Raises HistoryError if a delete may change a second table."""
     definitions, used = dict[str, Definition](), set()

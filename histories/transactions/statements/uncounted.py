@@ -7,7 +7,7 @@ from typing import Any
 
 from splitbrain.errors import HistoryError
 
-from ...formats.inference.draft import Draft
+from ...formats.inference.draft import MappingBuilder
 from ...operation import Value
 from ..columns import DELETE, EXISTS, SCAN
 from .computed import OLD
@@ -16,7 +16,7 @@ from .sessions import Transaction
 from .statement import READ, WRITE, Statement
 
 
-def settle(transactions: Sequence[Transaction], draft: Draft, path: str) -> None:
+def settle(transactions: Sequence[Transaction], draft: MappingBuilder, path: str) -> None:
     """Remove the write from each such change that found no row. Raises HistoryError if the log does not show it."""
     uncounted = [(each, statement) for each in transactions for statement in each.statements if statement.is_uncounted]
     if not uncounted or ROWS_FOUND.given(draft):

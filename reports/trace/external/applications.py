@@ -6,20 +6,20 @@ from typing import Final
 
 from splitbrain.nemesis.family import KILLS
 
-from ...faults import active
-from ...named_values import named_by, words_of
-from ...record import Finding
+from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
+from ...formatting.fault_spans import active
+from ...formatting.named_values import named_by, words_of
+from ...formatting.text import pluralize, truncate_text
+from ...model.record import Finding
 from ...traffic.chains import REACTION, Chains
 from ...traffic.conflicts import writes
 from ...traffic.exchanges import Exchange
+from ...traffic.formatting import request_text
 from ...traffic.selection import Selection
-from ...traffic.wording import request_text
-from ...words import clipped, counted
-from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
 from . import refs
 from .builder import Highlights
 from .faults import BLOCKING, InjectedFault
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Selected
 
 MOST_FAULTS, MOST_LINES = 4, 3
@@ -27,7 +27,7 @@ MOST_IMPORTANT: Final = 6
 """The number of requests that even the shortest output shows."""
 
 
-def check_highlights(observed: Observed, failed: Finding) -> Highlights | None:
+def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights | None:
     """Follows the first value that the check printed, or else the rows that it read.
 
     None for an assertion that no decoded request relates to.
@@ -41,7 +41,7 @@ def check_highlights(observed: Observed, failed: Finding) -> Highlights | None:
     faults = _disturbing(faults, selection) if selection.work else _nearest(faults, since)
 
     selected = [
-        (fault.ref, Key("fault near the requests", RELEVANT if index else IMPORTANT))
+        (fault.ref, KeyEventReason("fault near the requests", RELEVANT if index else IMPORTANT))
         for index, fault in enumerate(faults)
     ]
     selected += _requests(observed, selection)
@@ -51,14 +51,14 @@ def check_highlights(observed: Observed, failed: Finding) -> Highlights | None:
     for operation in (each for each in operations if each not in decoded):
         is_complete = refs.outcome(operation).time <= failed.time
         ref = refs.outcome(operation) if is_complete else refs.invocation(operation)
-        selected.append((ref, Key("named by the check", IMPORTANT)))
+        selected.append((ref, KeyEventReason("named by the check", IMPORTANT)))
 
     fields = list(_fields(selection))
     lines = list(_lines_with(observed, value, since, has_requests=bool(selection.work)))
     if not (lines or selection.work):
         lines += _last_lines(observed, faults)
         if value and observed.servers.logs:
-            fields.append(Field(f"Log lines with {clipped(value, 40)}", "none"))
+            fields.append(Field(f"Log lines with {truncate_text(value, 40)}", "none"))
     return Highlights(
         selected=selected + lines,
         fields=fields,
@@ -68,7 +68,7 @@ def check_highlights(observed: Observed, failed: Finding) -> Highlights | None:
     )
 
 
-def _selection(observed: Observed, failed: Finding) -> Selection:
+def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
     operations = [each for each in observed.operations.values() if each.invoked <= failed.time]
     if failed.is_assertion:  # The check is the test program that has just run, if the assertion is one of its own.
         checker = failed.node
@@ -81,7 +81,7 @@ def _selection(observed: Observed, failed: Finding) -> Selection:
     return Selection(chains, failed.sentence, named_by(failed.sentence, operations), since, checker)
 
 
-def _requests(observed: Observed, selection: Selection) -> Selected:
+def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
     """An immediate response is part of its request's row."""
     network = observed.network
     side_effects = [each for each in selection.work if each.client in observed.servers.names and _may_write(each)]
@@ -89,12 +89,12 @@ def _requests(observed: Observed, selection: Selection) -> Selected:
     important = list(dict.fromkeys((*(side_effects if selection.named else ()), *selection.chosen)))[:MOST_IMPORTANT]
     for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
-        key = Key(reason, IMPORTANT if exchange in important else RELEVANT)
+        key = KeyEventReason(reason, IMPORTANT if exchange in important else RELEVANT)
         request, *responses = exchange.last_pieces
         yield from ((ref, key) for ref in network.refs_of(request))
         if responses and network.immediate_response(request) is None:
             is_acknowledgement = _may_write(exchange) and not exchange.is_disturbed
-            key = Key(reason, CONTEXT) if is_acknowledgement else key
+            key = KeyEventReason(reason, CONTEXT) if is_acknowledgement else key
             yield from ((ref, key) for ref in network.refs_of(responses[0]))
 
 
@@ -113,7 +113,7 @@ def _fields(selection: Selection) -> Iterator[Field]:
         )
     for exchange in selection.chosen:
         if exchange.request and (repeats := selection.repeats(exchange)):
-            yield Field(f"Sent {counted(repeats, 'more time')}", clipped(request_text(exchange.request), 60))
+            yield Field(f"Sent {pluralize(repeats, 'more time')}", truncate_text(request_text(exchange.request), 60))
 
 
 def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[InjectedFault]:
@@ -139,16 +139,16 @@ def _nearest(faults: Sequence[InjectedFault], time: int) -> list[InjectedFault]:
     return sorted(faults, key=distance)[:MOST_FAULTS]
 
 
-def _lines_with(observed: Observed, value: str, since: int, *, has_requests: bool) -> Selected:
+def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_requests: bool) -> Selected:
     recent = (line for line in observed.servers.logs if since <= line.time <= observed.failed_at)
     lines = [line for line in recent if value in words_of(line.text)]
     if has_requests:  # Database logs and access logs would only repeat them.
         lines = [line for line in lines if line.server not in observed.databases and " HTTP/1." not in line.text]
     for line in (*lines[: MOST_LINES - 1], *lines[-1:]):
-        yield refs.log(line), Key(f"contains {clipped(value, 40)}", IMPORTANT)
+        yield refs.log(line), KeyEventReason(f"contains {truncate_text(value, 40)}", IMPORTANT)
 
 
-def _last_lines(observed: Observed, faults: Sequence[InjectedFault]) -> Selected:
+def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> Selected:
     """The last line of each server, if it came after the first fault. It may show that the server gave up."""
     if not faults:
         return
@@ -156,10 +156,10 @@ def _last_lines(observed: Observed, faults: Sequence[InjectedFault]) -> Selected
     recent = (line for line in observed.servers.logs if first <= line.time <= observed.failed_at)
     last = {line.server: line for line in recent if line.text.strip()}
     for line in sorted(last.values(), key=lambda line: line.time)[:MOST_LINES]:
-        yield refs.log(line), Key("last output", RELEVANT)
+        yield refs.log(line), KeyEventReason("last output", RELEVANT)
 
 
-def _routine(observed: Observed, selection: Selection) -> set[object]:
+def _routine(observed: ExternalTimeline, selection: Selection) -> set[object]:
     """The transfers of handshakes and of the check's retries, and the file system calls of databases."""
     exchanges = observed.network.exchanges
     routine = {*selection.retries, *(each for each in exchanges if each.is_handshake)}

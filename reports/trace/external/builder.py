@@ -7,17 +7,17 @@ from msgspec.structs import replace
 
 from splitbrain.histories.event import NemesisEvent
 
-from ...clients import client_names
-from ...record import Crash, Finding
-from ...server_record import Entry, LogLine, RoleSpan
+from ...events.effects import file_text
+from ...events.rows import message_text, row_of
+from ...events.schema import FORMAT, Event, Field, KeyEventReason, Message, Node, Send, Trace, Window
+from ...formatting.clients import client_names
+from ...formatting.text import NO_CONNECTION, encodable, printable, truncate_text
+from ...model.record import Crash, Finding
+from ...model.server_record import Entry, LogLine, RoleSpan
+from ...model.violation import Violation
 from ...traffic.observations import FileCall
 from ...traffic.transfer import Transfer
-from ...violation import Violation
-from ...words import NO_CONNECTION, clipped, encodable, printable
-from ..effects import file_text
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
-from ..rows import message_text, row_of
-from ..schema import FORMAT, Event, Field, Key, Message, Node, Send, Trace, Window
 from . import refs
 from .code.activities import Activity
 from .code.annotation import with_code
@@ -27,7 +27,7 @@ from .faults import FaultEnd, InjectedFault, disk_stall_event, end_event, start_
 from .key_events import key_events
 from .logs import log_text
 from .network import file_event
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Ref
 
 
@@ -39,7 +39,7 @@ class Highlights:
     least. Long payloads are shown around their `offsets`, and long result sets by the rows with one of the `words`.
     """
 
-    selected: Collection[tuple[Ref, Key]]
+    selected: Collection[tuple[Ref, KeyEventReason]]
     fields: Collection[Field] = ()
     focus: int | None = None
     routine: Collection[object] = ()
@@ -48,7 +48,7 @@ class Highlights:
 
 
 class TraceBuilder:
-    def __init__(self, observed: Observed, highlights: Highlights) -> None:
+    def __init__(self, observed: ExternalTimeline, highlights: Highlights) -> None:
         self._observed, self._highlights = observed, highlights
         self._clients = client_names(observed.run.history.operations, observed.run.history.labels)
         self._keys = key_events(observed, highlights.selected)
@@ -194,7 +194,7 @@ def _role_event(span: RoleSpan, previous: str) -> Event:
 
 
 def _log_event(line: LogLine, *, is_reported: bool) -> Event:
-    text = printable(clipped(log_text(line.text), 1_000))
+    text = printable(truncate_text(log_text(line.text), 1_000))
     return Event(
         id=0, time=line.time, kind="event" if is_reported else "log", node=line.server, text=text, approximate_time=True
     )

@@ -6,16 +6,16 @@ from msgspec.structs import replace
 
 from splitbrain.support.installation import install_command
 
-from ...sites import place_label
-from ...words import clipped, duration, keyed_request
+from ...events.schema import Conclusions, Field
+from ...formatting.text import duration, keyed_request, truncate_text
+from ...metrics.crash_points import place_label
 from ..fault_fields import faults_field
-from ..schema import Conclusions, Field
 from . import refs
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Ref
 
 
-def conclusions_of(observed: Observed, ids: Mapping[Ref, int], analyses: Iterable[Field]) -> Conclusions:
+def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses: Iterable[Field]) -> Conclusions:
     record, failure = observed.run.record, observed.failure
     if failure is None:
         return Conclusions()
@@ -38,14 +38,14 @@ def conclusions_of(observed: Observed, ids: Mapping[Ref, int], analyses: Iterabl
     )
 
 
-def _missing_data(observed: Observed) -> Iterator[Field]:
+def _missing_data(observed: ExternalTimeline) -> Iterator[Field]:
     if observed.network.messages.needs_grpc_extra:
         yield Field("gRPC not decoded", f"run `{install_command('splitbrain[grpc]')}`")
     if observed.execution.problem:
-        yield Field("No source lines", clipped(observed.execution.problem, 300))
+        yield Field("No source lines", truncate_text(observed.execution.problem, 300))
 
 
-def _responses_without_peers(observed: Observed, ids: Mapping[Ref, int]) -> Iterator[Field]:
+def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int]) -> Iterator[Field]:
     """Whether a server completed one of the two contradicting operations without hearing from the others."""
     violation = observed.run.violation
     if violation is None or violation.contradicts is None or violation.operation is None:

@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, islice, zip_longest
 from typing import Final
 
-from ...server_record import LONGEST_EXCERPT, LogLine
+from ...model.server_record import LONGEST_EXCERPT, LogLine
 from ...traffic.observations import FileCall
 from ...traffic.payloads import shape
 from ...traffic.transfer import Transfer
 from .logs import pattern_of
-from .observed import Observed
+from .observed import ExternalTimeline
 from .other_keys import OtherKeys
 
 WINDOW: Final = 2_000
@@ -29,7 +29,9 @@ RARE: Final = 0.05
 class Context:
     """The events around the time `focus`, by their ids. `routine` traffic, such as handshakes, is not ranked."""
 
-    def __init__(self, observed: Observed, key_ids: Collection[int], focus: int, routine: Collection[object]) -> None:
+    def __init__(
+        self, observed: ExternalTimeline, key_ids: Collection[int], focus: int, routine: Collection[object]
+    ) -> None:
         self._observed, self._timeline, self._key_ids = observed, observed.timeline, sorted(key_ids)
         self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
         first = max(0, min(self._focus - WINDOW * 7 // 8, len(self._timeline) - WINDOW))

@@ -6,11 +6,11 @@ Election messages are recognized by their method, their text, or the function th
 import re
 from typing import Final
 
+from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
 from ...traffic.transfer import Transfer
-from ..schema import IMPORTANT, RELEVANT, Key
 from . import refs
 from .code.functions import FunctionIndex
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Selected
 
 MAX_PEERS: Final = 2
@@ -20,7 +20,7 @@ _VOTE: Final = re.compile(r'vote(?!r)\w*+(?!"?\s*[:=])', re.IGNORECASE)
 """Matches `RequestVote` and `{"type": "vote"}`, but not a field that every message has, as in `{"voted": 0}`."""
 
 
-def last_election(observed: Observed, reader: str, written: int, read: int) -> Selected:
+def last_election(observed: ExternalTimeline, reader: str, written: int, read: int) -> Selected:
     """Select the last request and response between the `reader` and each peer, from the first fault on."""
     since = min((written, *(fault.start for fault in observed.faults)))
     peers = set(observed.servers.names) - {reader}
@@ -36,10 +36,10 @@ def last_election(observed: Observed, reader: str, written: int, read: int) -> S
     for index, exchange in enumerate(exchanges[:MAX_PEERS]):
         for transfer in exchange.values():
             rank = IMPORTANT if index == 0 and transfer.arrived >= written else RELEVANT
-            yield refs.delivery(transfer), Key("last election before the read", rank)
+            yield refs.delivery(transfer), KeyEventReason("last election before the read", rank)
 
 
-def _is_vote(observed: Observed, functions: FunctionIndex, transfer: Transfer) -> bool:
+def _is_vote(observed: ExternalTimeline, functions: FunctionIndex, transfer: Transfer) -> bool:
     messages = observed.network.messages
     if transfer in messages.decoded:
         first = messages.decoded[transfer][0]

@@ -7,13 +7,13 @@ from typing import Final, NamedTuple
 
 from splitbrain.histories.history import History
 from splitbrain.nemesis.family import KILLS, STOPS
-from splitbrain.nemesis.fault import NO_TARGET, Effect, Place
+from splitbrain.nemesis.fault import NO_TARGET, Effect, FaultLocation
 from splitbrain.nemesis.loss import Loss
 
-from ...faults import DAMAGE, LOST_CHANGES, Span, spans
-from ...words import duration
+from ...events.schema import Event
+from ...formatting.fault_spans import DAMAGE, LOST_CHANGES, Span, spans
+from ...formatting.text import duration
 from ..history_events import fault_text
-from ..schema import Event
 from .refs import Ref
 
 BLOCKING: Final = (*STOPS, "partition", "links.hold", "messages.hold", "stall")
@@ -29,7 +29,7 @@ class InjectedFault(Span):
     """
 
     disk_stall: int = 0
-    place: Place | None = None
+    place: FaultLocation | None = None
     is_blamed: bool = False
     losses: tuple[Loss, ...] = field(default=(), compare=False)
 

@@ -4,19 +4,19 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY, write_to_another_key
+from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY, write_to_another_key
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
 
-from ...faults import active
-from ...record import Crash, Finding
+from ...events.schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, KeyEventReason
+from ...formatting.fault_spans import active
+from ...model.record import Crash, Finding
 from ..focus import expected_writes
-from ..schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Key
 from . import refs
 from .faults import BLOCKING, InjectedFault
 from .logs import recovery_error
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Ref, Selected
 from .suspect_faults import elections, faults_and_failovers
 
@@ -24,7 +24,7 @@ MOST_OPERATIONS: Final = 6
 MOST_EARLIER_FAULTS: Final = 6
 
 
-def failure_events(observed: Observed, involved: Collection[InjectedFault] = ()) -> Selected:
+def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFault] = ()) -> Selected:
     """The events that the rule for this kind of failure selects. The traffic may show that faults were `involved`."""
     failure = observed.failure
     if failure is None:
@@ -39,13 +39,13 @@ def failure_events(observed: Observed, involved: Collection[InjectedFault] = ())
         yield from _counterexample(observed, failure.evidence, involved)
 
 
-def key_events(observed: Observed, selected: Iterable[tuple[Ref, Key]]) -> dict[Ref, Key]:
+def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEventReason]]) -> dict[Ref, KeyEventReason]:
     """The selected events with the failure, and the events without which they would mislead, such as restarts."""
     if observed.failure_ref is None:
         return {}
-    keys = {observed.failure_ref: Key("failure", ESSENTIAL)}
+    keys = {observed.failure_ref: KeyEventReason("failure", ESSENTIAL)}
 
-    def add(candidates: Iterable[tuple[Ref, Key]]) -> None:
+    def add(candidates: Iterable[tuple[Ref, KeyEventReason]]) -> None:
         for ref, key in list(candidates):
             if ref not in keys or key.rank < keys[ref].rank:
                 keys[ref] = key
@@ -59,7 +59,7 @@ def key_events(observed: Observed, selected: Iterable[tuple[Ref, Key]]) -> dict[
     return {ref: key for ref, key in keys.items() if ref.time <= until}
 
 
-def _counterexample(observed: Observed, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
+def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
     indexes = {each.index for each in evidence.operations}
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
         indexes.add(write.index)
@@ -73,26 +73,29 @@ def _counterexample(observed: Observed, evidence: Evidence, involved: Collection
     if not operations:
         return
     for operation in operations:
-        yield refs.outcome(operation), Key("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT)
+        yield (
+            refs.outcome(operation),
+            KeyEventReason("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT),
+        )
     for write in expected_writes(observed.run):
         # A write may be expected although its response arrives after the failure.
         ref = refs.outcome(write) if (write.completed or 0) <= observed.failed_at else refs.invocation(write)
-        yield ref, Key("wrote the expected value", ESSENTIAL)
+        yield ref, KeyEventReason("wrote the expected value", ESSENTIAL)
     yield from faults_and_failovers(observed, operations, involved)
     yield from _pending_during_stalls(observed, operations[-1])
     for operation in operations[-2:]:
         yield from _logged_during(observed, operation)
 
 
-def _logged_during(observed: Observed, operation: Operation) -> Selected:
+def _logged_during(observed: ExternalTimeline, operation: Operation) -> Selected:
     """The server's last lines before its response. They may show an election that the role polling has missed."""
     own = (line for line in observed.servers.logs if line.server == observed.server_of(operation))
     during = [line for line in own if operation.invoked <= line.time <= refs.outcome(operation).time]
     for line, rank in zip(reversed(during), (RELEVANT, CONTEXT), strict=False):
-        yield refs.log(line), Key("logged during the operation", rank)
+        yield refs.log(line), KeyEventReason("logged during the operation", rank)
 
 
-def _pending_during_stalls(observed: Observed, culprit: Operation) -> Selected:
+def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Selected:
     """A read that fills a cache too late returns a valid result itself, so no counterexample contains it."""
     on_key = [each for each in observed.operations.values() if each.key == culprit.key]
     for stall in observed.faults:
@@ -100,11 +103,11 @@ def _pending_during_stalls(observed: Observed, culprit: Operation) -> Selected:
             halfway = (stall.start + stall.stop) // 2
             pending = [each for each in on_key if each.invoked <= stall.start and (each.completed or 0) > halfway]
             for operation in pending[-1:]:
-                key = Key("pending while the thread was suspended", IMPORTANT)
+                key = KeyEventReason("pending while the thread was suspended", IMPORTANT)
                 yield from ((refs.invocation(operation), key), (refs.outcome(operation), key))
 
 
-def _unserved_requests(observed: Observed, since: int) -> Selected:
+def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
     """The server at which clients failed for the longest time, and its last faults."""
     failed = [each for each in observed.operations.values() if each.invoked >= since and each.outcome != "ok"]
     waited: Counter[str] = Counter()
@@ -112,16 +115,16 @@ def _unserved_requests(observed: Observed, since: int) -> Selected:
         waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
     for server, _ in waited.most_common(1):
         first = next(each for each in failed if observed.server_of(each) == server)
-        key = Key("first request that was not served", ESSENTIAL)
+        key = KeyEventReason("first request that was not served", ESSENTIAL)
         yield from ((refs.invocation(first), key), (refs.outcome(first), key))
         faults = [each for each in active(observed.faults, 0, first.invoked) if server in each.targets or not server]
         yield from _last_faults(faults)
         began = faults[-1].start if faults else first.invoked
         for leader in [each for each in elections(observed, [server]) if began <= each.start <= first.invoked][-3:]:
-            yield refs.role(leader), Key("leader change", RELEVANT)
+            yield refs.role(leader), KeyEventReason("leader change", RELEVANT)
 
 
-def _before_crash(observed: Observed, crash: Crash) -> Selected:
+def _before_crash(observed: ExternalTimeline, crash: Crash) -> Selected:
     server = crash.node or crash.server
     faults = [each for each in active(observed.faults, 0, crash.time) if server in each.targets]
     kills = [each for each in faults if each.family in KILLS]
@@ -129,68 +132,72 @@ def _before_crash(observed: Observed, crash: Crash) -> Selected:
     if kills:
         yield from _calls_around(observed, kills[-1], server)
     for line in [each for each in observed.servers.logs if each.server == server and each.time <= crash.time][-3:]:
-        yield refs.log(line), Key("last output", CONTEXT)
+        yield refs.log(line), KeyEventReason("last output", CONTEXT)
     yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
 
 
-def _before_assertion(observed: Observed, broken: Finding) -> Selected:
+def _before_assertion(observed: ExternalTimeline, broken: Finding) -> Selected:
     for fault in observed.effective_faults(broken.time)[-2:]:
-        yield fault.ref, Key("last fault", IMPORTANT)
+        yield fault.ref, KeyEventReason("last fault", IMPORTANT)
     reported = [each for each in observed.servers.events if each.server == broken.node and each.time <= broken.time]
     for line in reported[-3:]:
-        yield refs.report(line), Key("last event of the server", IMPORTANT)
+        yield refs.report(line), KeyEventReason("last event of the server", IMPORTANT)
     yield from _last_requests(observed, broken.node, broken.time)
 
 
-def _last_requests(observed: Observed, server: str, until: int, since: int = 0) -> Selected:
+def _last_requests(observed: ExternalTimeline, server: str, until: int, since: int = 0) -> Selected:
     recent = (each for each in observed.operations.values() if since <= each.invoked <= until)
     for operation in [each for each in recent if observed.server_of(each) == server][-2:]:
-        yield refs.invocation(operation), Key("last request to the server", RELEVANT)
+        yield refs.invocation(operation), KeyEventReason("last request to the server", RELEVANT)
 
 
 def _last_faults(faults: list[InjectedFault]) -> Selected:
     for fault in [each for each in faults if each.harms_files][-1:]:
-        yield fault.ref, Key("last data loss of the server", IMPORTANT)
+        yield fault.ref, KeyEventReason("last data loss of the server", IMPORTANT)
     for fault in faults[-1:]:
-        yield fault.ref, Key("last fault on the server", IMPORTANT)
+        yield fault.ref, KeyEventReason("last fault on the server", IMPORTANT)
 
 
-def _required_faults(observed: Observed, until: int) -> Selected:
+def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
     faults = active(observed.faults, 0, until)
     for fault in (each for each in faults if each.is_blamed):
-        yield fault.ref, Key("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
+        yield fault.ref, KeyEventReason("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
         if fault.family in KILLS and fault.place:
             yield from _calls_around(observed, fault, fault.place.server)
     if observed.is_minimal or observed.is_scripted:
-        key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", CONTEXT)
+        key = (
+            KeyEventReason("required fault", IMPORTANT)
+            if observed.is_minimal
+            else KeyEventReason("earlier fault", CONTEXT)
+        )
         yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])
 
 
-def _calls_around(observed: Observed, kill: InjectedFault, server: str) -> Selected:
+def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:
     """The file system calls that a kill cut short, and the start of the recovery."""
     calls = [call for call in observed.traffic.file_calls if call.server == server]
     before = [call for call in calls if call.time <= kill.start]
     for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
-        yield refs.file_call(call), Key("last calls before the kill", rank)
+        yield refs.file_call(call), KeyEventReason("last calls before the kill", rank)
     for call in calls[len(before) :][:3]:
-        yield refs.file_call(call), Key("first calls after the restart", CONTEXT)
+        yield refs.file_call(call), KeyEventReason("first calls after the restart", CONTEXT)
 
 
-def _recoveries(observed: Observed, faults: dict[InjectedFault, Key], until: int) -> Selected:
+def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason], until: int) -> Selected:
     """An end has the rank of its fault, so that no output shows a server at work that it has shown as stopped."""
     for fault, key in faults.items():
         if fault.family in BLOCKING:
-            yield from ((end, Key("end of a fault", key.rank)) for end in observed.fault_ends[fault])
+            yield from ((end, KeyEventReason("end of a fault", key.rank)) for end in observed.fault_ends[fault])
     errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
     for line in [*filter(None, errors)][:2]:
-        yield refs.log(line), Key("error after a restart", IMPORTANT)
+        yield refs.log(line), KeyEventReason("error after a restart", IMPORTANT)
 
 
-def _invocations(observed: Observed, keys: dict[Ref, Key]) -> Selected:
+def _invocations(observed: ExternalTimeline, keys: dict[Ref, KeyEventReason]) -> Selected:
     """The invocations of the selected operations. They matter more if another key event is concurrent."""
     for ref, key in keys.items():
         if ref.stage == "complete" and isinstance(ref.subject, int):
             invocation = refs.invocation(observed.operations[ref.subject])
             is_concurrent = any(invocation.time < other.time < ref.time for other in keys)
             reason = "counterexample" if ref == observed.failure_ref else key.reason
-            yield invocation, Key(reason, RELEVANT if is_concurrent else CONTEXT)
+            yield invocation, KeyEventReason(reason, RELEVANT if is_concurrent else CONTEXT)

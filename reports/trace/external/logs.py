@@ -8,7 +8,7 @@ from typing import Final
 
 from splitbrain.support.units import SECOND
 
-from ...server_record import LogLine
+from ...model.server_record import LogLine
 from .faults import InjectedFault
 
 STARTUP: Final = 10 * SECOND

@@ -9,19 +9,19 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from ...faults import Span
+from ...events import schema
+from ...events.rows import message_text
+from ...events.schema import Event, Message, Send
+from ...events.values import encode
+from ...formatting.fault_spans import Span
+from ...formatting.text import duration, encodable, printable, truncate_text
 from ...traffic.exchanges import Exchange
+from ...traffic.formatting import reply_text, request_text
 from ...traffic.observations import FileCall, Traffic
 from ...traffic.payloads import as_integers, shown
 from ...traffic.reassembly import Messages
 from ...traffic.rpc.decoder import Decoded
 from ...traffic.transfer import LATE, Transfer
-from ...traffic.wording import reply_text, request_text
-from ...words import clipped, duration, encodable, printable
-from .. import schema
-from ..rows import message_text
-from ..schema import Event, Message, Send
-from ..values import encode
 from . import refs
 from .refs import Ref
 
@@ -123,7 +123,9 @@ class Network:
                 texts.append(request_text(exchange.request))
             elif exchange.reply:
                 texts.append(reply_text(exchange.reply, words))
-        return Message(data=clipped("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True)
+        return Message(
+            data=truncate_text("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True
+        )
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
         arrived = [each for each in self.messages.earlier_pieces.get(transfer, ()) if each not in self._undelivered]
@@ -138,7 +140,7 @@ class Network:
                 yield "response to", request_text(exchange.request)
                 continue
             if exchange.request.text not in request_text(exchange.request):
-                yield "full text", printable(clipped(exchange.request.text, 2_000))
+                yield "full text", printable(truncate_text(exchange.request.text, 2_000))
             if exchange.reply is None:
                 yield "response", "none"
             if exchange.is_left_open:
@@ -188,15 +190,15 @@ def _rpc_message(decoded: Sequence[Decoded], connection: str) -> Message:
     messages = []
     for name, fields in decoded[:MAX_ELEMENTS]:
         encoded = {printable(encodable(field)): encode(value) for field, value in _shortened(fields).items()}
-        messages.append(Message(printable(clipped(name, LONGEST)), encoded, connection=connection))
+        messages.append(Message(printable(truncate_text(name, LONGEST)), encoded, connection=connection))
     first, *others = messages
     later = "; ".join(f"{each.type} {message_text(each)}".strip() for each in others)
-    return replace(first, data=clipped(f"and {len(decoded) - 1} more: {later}", LONGEST)) if others else first
+    return replace(first, data=truncate_text(f"and {len(decoded) - 1} more: {later}", LONGEST)) if others else first
 
 
 def _shortened(value: Any) -> Any:
     if isinstance(value, dict):
-        fields = {clipped(name, LONGEST): _shortened(field) for name, field in islice(value.items(), MAX_FIELDS)}
+        fields = {truncate_text(name, LONGEST): _shortened(field) for name, field in islice(value.items(), MAX_FIELDS)}
         return fields | {"…": f"{len(value) - MAX_FIELDS} more"} if len(value) > MAX_FIELDS else fields
     if isinstance(value, list):
         half = MAX_ELEMENTS // 2

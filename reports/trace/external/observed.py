@@ -7,10 +7,10 @@ from typing import Final, get_args
 
 from splitbrain.histories.operation import Operation
 
-from ...failure import Failure, failure_of
-from ...judged_run import JudgedRun
-from ...record import Crash, Finding
-from ...server_record import RoleSpan, ServerRecord
+from ...model.checked_run import CheckedRun
+from ...model.failure import Failure, failure_of
+from ...model.record import Crash, Finding
+from ...model.server_record import RoleSpan, ServerRecord
 from ...traffic.contacts import Contacts
 from ...traffic.execution import Execution
 from ...traffic.observations import Traffic
@@ -27,7 +27,7 @@ _NO_TRAFFIC: Final = Traffic(())
 
 
 @dataclass(frozen=True)
-class Observed:
+class ExternalTimeline:
     """Only simulated programs have `traffic`. `groups` has the replica group of each server, if that is known.
 
     A run `is_minimal` if shrinking could remove none of its faults. In a run that `is_scripted`, each fault prepared
@@ -36,7 +36,7 @@ class Observed:
     `messages` may be passed to avoid decoding the traffic again. `execution` has the source lines from a replay.
     """
 
-    run: JudgedRun
+    run: CheckedRun
     faults: Sequence[InjectedFault]
     traffic: Traffic = _NO_TRAFFIC
     groups: Mapping[str, str] = field(default_factory=dict)

@@ -2,18 +2,18 @@
 
 import re
 
-from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY
+from splitbrain.checkers.linearizability.counterexample.other_keys import ANOTHER_KEY
 
-from ...operation_values import written
+from ...formatting.operation_values import written
 from ...traffic.observations import FileCall
 from ...traffic.transfer import Transfer
-from .observed import Observed
+from .observed import ExternalTimeline
 
 
 class OtherKeys:
     """Has no traffic unless the failure concerns exactly one key."""
 
-    def __init__(self, observed: Observed) -> None:
+    def __init__(self, observed: ExternalTimeline) -> None:
         evidence = observed.failure.evidence if observed.failure else None
         key = None if evidence is None or evidence.anomaly == ANOTHER_KEY else evidence.key
         self._key = _words(str(key))

@@ -5,10 +5,10 @@ from typing import Literal, NamedTuple, TypeAlias
 
 from splitbrain.histories.operation import Operation
 
-from ...server_record import LogLine, RoleSpan
+from ...events.schema import KeyEventReason
+from ...model.server_record import LogLine, RoleSpan
 from ...traffic.observations import FileCall
 from ...traffic.transfer import Transfer
-from ..schema import Key
 
 Stage = Literal[
     "fault end",
@@ -38,7 +38,7 @@ class Ref(NamedTuple):
     subject: Hashable
 
 
-Selected: TypeAlias = Iterator[tuple[Ref, Key]]
+Selected: TypeAlias = Iterator[tuple[Ref, KeyEventReason]]
 """The result of a selection rule."""
 
 

@@ -4,16 +4,16 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS, STOPS
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
 from splitbrain.support.units import SECOND
 
-from ...faults import active
-from ...server_record import RoleSpan
-from ..schema import IMPORTANT, RELEVANT, Key
+from ...events.schema import IMPORTANT, RELEVANT, KeyEventReason
+from ...formatting.fault_spans import active
+from ...model.server_record import RoleSpan
 from . import refs
 from .faults import BLOCKING, InjectedFault
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Selected
 
 MOST_SUSPECTS, FEWEST_FAULTS = 3, 2
@@ -22,19 +22,19 @@ ELECTION: Final = SECOND
 
 
 def faults_and_failovers(
-    observed: Observed, operations: Sequence[Operation], involved: Collection[InjectedFault]
+    observed: ExternalTimeline, operations: Sequence[Operation], involved: Collection[InjectedFault]
 ) -> Selected:
     """The last of the `operations` has the invalid result."""
     failovers = _failovers(observed, [observed.server_of(each) for each in operations], *_extent(operations))
     for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
-        yield fault.ref, Key("fault near the counterexample", RELEVANT if index else IMPORTANT)
+        yield fault.ref, KeyEventReason("fault near the counterexample", RELEVANT if index else IMPORTANT)
     for leader in failovers:
-        yield refs.role(leader), Key("leader change", IMPORTANT)
+        yield refs.role(leader), KeyEventReason("leader change", IMPORTANT)
         for fault in _deposing(observed, leader):
-            yield fault.ref, Key("fault on the previous leader", IMPORTANT)
+            yield fault.ref, KeyEventReason("fault on the previous leader", IMPORTANT)
 
 
-def elections(observed: Observed, servers: Sequence[str]) -> list[RoleSpan]:
+def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSpan]:
     """The new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
     groups = {observed.groups.get(server) for server in servers if server}
     kills = [fault for fault in observed.faults if fault.family in KILLS]
@@ -48,7 +48,7 @@ def elections(observed: Observed, servers: Sequence[str]) -> list[RoleSpan]:
     return found
 
 
-def _failovers(observed: Observed, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
+def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
     """The first and the last election between two times, or else the last one under a fault of that time."""
     leaders = elections(observed, servers)
     between = [each for each in leaders if first < each.start <= last]
@@ -58,7 +58,7 @@ def _failovers(observed: Observed, servers: Sequence[str], first: int, last: int
     return [*between[:1], *between[-1:]] or before[-1:]
 
 
-def _deposing(observed: Observed, leader: RoleSpan) -> list[InjectedFault]:
+def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFault]:
     """The last fault that stopped or cut off the group's previous leader until shortly before the election."""
     group = observed.groups.get(leader.server)
     peers = (span for span in observed.previous_roles if observed.groups.get(span.server) == group)
@@ -70,7 +70,7 @@ def _deposing(observed: Observed, leader: RoleSpan) -> list[InjectedFault]:
 
 
 def _suspects(
-    observed: Observed,
+    observed: ExternalTimeline,
     operations: Sequence[Operation],
     failovers: Sequence[RoleSpan],
     involved: Collection[InjectedFault],

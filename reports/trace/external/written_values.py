@@ -8,18 +8,18 @@ from typing import Final
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
 
-from ...faults import active
-from ...operation_values import denied, mentions, written
-from ...story import Trail
-from ...traffic.trails import Follower, Sighting
+from ...events.schema import CONTEXT, IMPORTANT, RELEVANT, Field, KeyEventReason
+from ...formatting.fault_spans import active
+from ...formatting.operation_values import denied, mentions, written
+from ...formatting.text import sanitize_text
+from ...model.trace_summary import ValueFlow
 from ...traffic.transfer import LATE
-from ...traffic.whereabouts import Whereabouts
-from ...words import plain
-from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
+from ...traffic.value_flow import Follower, Sighting
+from ...traffic.value_locations import Whereabouts
 from . import refs
 from .elections import last_election
 from .faults import BLOCKING, InjectedFault, loss_text
-from .observed import Observed
+from .observed import ExternalTimeline
 from .refs import Selected
 
 MOST_FOLLOWED: Final = 2
@@ -31,7 +31,7 @@ CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
 class WrittenValues:
     """Follows the write that the `culprit` missed, and the write whose value it returned instead."""
 
-    def __init__(self, observed: Observed, culprit: Operation, links: CutLinks) -> None:
+    def __init__(self, observed: ExternalTimeline, culprit: Operation, links: CutLinks) -> None:
         self._observed, self._culprit, self._links = observed, culprit, links
         self._reader = observed.server_of(culprit)
         self._responded = observed.contacts.answered_at(self._reader, culprit) or observed.failed_at
@@ -51,7 +51,7 @@ class WrittenValues:
         self._contradicted = None if contradicts is None else observed.operations.get(contradicts)
 
     @cached_property
-    def followed(self) -> list[tuple[Trail, list[Sighting]]]:
+    def followed(self) -> list[tuple[ValueFlow, list[Sighting]]]:
         culprit, observed = self._culprit, self._observed
         seen = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
         earlier = (each for each in observed.operations.values() if each.invoked <= observed.failed_at)
@@ -84,7 +84,9 @@ class WrittenValues:
                     missed.server,
                     missed.write.node,
                 ):
-                    yield from ((send, Key("acknowledgement", IMPORTANT)) for send in network.refs_of(transfer)[:-1])
+                    yield from (
+                        (send, KeyEventReason("acknowledgement", IMPORTANT)) for send in network.refs_of(transfer)[:-1]
+                    )
         if self._responded - self._culprit.invoked >= LATE:
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
@@ -106,7 +108,7 @@ class WrittenValues:
             if any(PurePosixPath(path).is_relative_to(loss.path) for path in missed.files(loss.server, kill.start))
         )
         if loss := next(losses, None):
-            yield Field(f"Lost in {loss.server}/{plain(loss.path)}", loss_text(loss))
+            yield Field(f"Lost in {loss.server}/{sanitize_text(loss.path)}", loss_text(loss))
 
     @cached_property
     def _missed(self) -> Whereabouts | None:
@@ -125,7 +127,7 @@ class WrittenValues:
         """The first transfer of the value to each server, and each server's first write and sync of it."""
         reason = f"contains the bytes of {missed.value}"
         for copy in missed.copies:
-            key = Key(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
+            key = KeyEventReason(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
             yield from ((ref, key) for ref in self._observed.network.refs_of(copy))
         for server in missed.servers:
             kills = (
@@ -134,13 +136,16 @@ class WrittenValues:
             until = min((self._responded, *kills))
             rank = RELEVANT if until < self._responded else CONTEXT
             for path, write in list(missed.files(server, until).items())[:1]:
-                yield refs.file_call(write), Key(reason, rank)
+                yield refs.file_call(write), KeyEventReason(reason, rank)
                 later = (call for call in missed.calls(server, until) if call.time >= write.time)
                 for sync in [call for call in later if call.call == "sync" and call.path in (path, write.path, "")][:1]:
-                    yield refs.file_call(sync), Key("next sync of the file", rank)
+                    yield refs.file_call(sync), KeyEventReason("next sync of the file", rank)
 
     def _last_peer_message(self, server: str, first: int, last: int) -> Selected:
         arrivals = (each for each in reversed(self._observed.traffic.transfers) if first <= each.arrived <= last)
         from_peers = (each for each in arrivals if each.dst == server and each.src in self._observed.servers.names)
         if message := next(filter(self._observed.network.is_message, from_peers), None):
-            yield self._observed.network.refs_of(message)[-1], Key("last peer message before the response", RELEVANT)
+            yield (
+                self._observed.network.refs_of(message)[-1],
+                KeyEventReason("last peer message before the response", RELEVANT),
+            )

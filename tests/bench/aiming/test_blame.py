@@ -4,7 +4,7 @@ import pytest
 from made_up_runs import SITES, STORE, MadeUpRuns
 
 from splitbrain import Aim, Outline, Plan, Test
-from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, carry_out
 from splitbrain.checkers.anomaly_names import anomaly_name
 
 

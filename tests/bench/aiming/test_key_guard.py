@@ -6,8 +6,8 @@ import pytest
 
 from splitbrain import Fault, Test, Unit
 from splitbrain.bench.definition.generators import Context, Request, Update
-from splitbrain.bench.driving.key_guard import FreeKeys, GuardReads, KeyGuard
-from splitbrain.bench.driving.owed_reads import OwedReads
+from splitbrain.bench.runner.requests.key_guard import FreeKeys, GuardReads, KeyGuard
+from splitbrain.bench.runner.requests.pending_reads import PendingReads
 from splitbrain.bench.workloads.register import reads_and_writes
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.support.units import MILLISECOND
@@ -19,7 +19,7 @@ CUT = Unit(fault=Fault(unit=0, family="partition", at=0, lasts=1), chosen=("n3",
 class Clients:
     def __init__(self, seed):
         calls = reads_and_writes(Test("raft", keys=5), Random(seed))
-        self.guard = KeyGuard(OwedReads(calls.final, SERVERS))
+        self.guard = KeyGuard(PendingReads(calls.final, SERVERS))
         self.now = 0
         self._requests = GuardReads(self.guard, FreeKeys(self.guard, calls.faults))
 
@@ -68,7 +68,7 @@ def test_a_server_that_never_answers_does_not_hold_the_keys_for_ever():
 
 
 def test_servers_that_differ_are_read_until_the_history_shows_it_and_no_longer():
-    owed, values, read = OwedReads([Request("read", key="x")], SERVERS), (1, 2, 2), []
+    owed, values, read = PendingReads([Request("read", key="x")], SERVERS), (1, 2, 2), []
     owed.owe(SERVERS, ["x"], 0)
     for now in range(20):
         for thread in [each for each in THREADS if owed.owed_by(SERVERS[each])][:1]:
@@ -80,7 +80,7 @@ def test_servers_that_differ_are_read_until_the_history_shows_it_and_no_longer()
 
 
 def test_a_restarted_server_is_also_asked_for_keys_written_before_its_fault():
-    owed = OwedReads(reads_and_writes(Test("raft", keys=3), Random(0)).final, SERVERS)
+    owed = PendingReads(reads_and_writes(Test("raft", keys=3), Random(0)).final, SERVERS)
     guard = KeyGuard(owed)
     for number, key in enumerate("yz"):
         op = Invocation(operation=number, process=0, f="write", key=key, time=number)

@@ -8,7 +8,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Scene, Test, run
-from splitbrain.nemesis.aiming.tuning import LEAST_ELECTION
+from splitbrain.nemesis.search_tuning import LEAST_ELECTION
 
 NODE = shlex.join([sys.executable, str(Path(__file__).parents[1] / "worlds" / "maelstrom_nodes" / "quorum.py")])
 

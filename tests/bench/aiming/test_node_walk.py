@@ -6,18 +6,18 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Scene, Test, run
-from splitbrain.bench.aiming.scheduler import Scheduler, kinds_of
-from splitbrain.bench.aiming.site_table import SiteTable
-from splitbrain.bench.aiming.walks import walking
-from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, carry_out
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.nemesis.aiming import tuning
-from splitbrain.nemesis.aiming.packet_count import PacketCount
-from splitbrain.reports.effort import Effort
-from splitbrain.reports.sites import RunSites
+from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.scheduler import Scheduler, kinds_of
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.storage.run_directory import read_record
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import SearchCost
 
 COMMIT = Scene(writes=2, ends_at="response")
 
@@ -27,10 +27,10 @@ def walk(system, *scenes, **options):
 
 
 def planned(test, runs, fixed=()):
-    scheduler, tests = Scheduler(test, kinds_of(test), SiteTable(), fixed), []
+    scheduler, tests = Scheduler(test, kinds_of(test), CoverageTable(), fixed), []
     for number in range(runs):
         tests.append(scheduler.next_test(number, test).test)
-        scheduler.learn(number, 1000 if tests[-1].plan else 100, RunSites())
+        scheduler.learn(number, 1000 if tests[-1].plan else 100, RunCoverage())
     return tests
 
 
@@ -50,8 +50,8 @@ def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
 def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
     test = Test("paxos", seed=1)
     tests = planned(test, 50)
-    assert tests[: tuning.RANDOM_RUNS_FIRST] == [test] * tuning.RANDOM_RUNS_FIRST
-    later = tests[tuning.RANDOM_RUNS_FIRST :]
+    assert tests[: search_tuning.RANDOM_RUNS_FIRST] == [test] * search_tuning.RANDOM_RUNS_FIRST
+    later = tests[search_tuning.RANDOM_RUNS_FIRST :]
     assert {each.servers for each in later if each.plan} == {3, 4, 5}
     assert {each for each in later if not each.plan} == {test}
     assert {each.servers for each in planned(test, 30, fixed=["servers"])} == {test.servers}
@@ -105,7 +105,7 @@ def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monke
     monkeypatch.chdir(tmp_path)
     scenes, results = [replace(COMMIT, hides=True)] * 8, []
     test = walk("paxos", *scenes, bug="ignores-votes", goal="linearizable")
-    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=Effort("walk")), tell=results.append)
+    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=SearchCost("walk")), tell=results.append)
     assert row.grade == "invalid"
     assert command(["replay", row.directory]) == 1
     names = {"__file__": str(Path("test_walk.py").absolute())}

@@ -8,16 +8,16 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import RunDirectoryError, Test
-from splitbrain.bench.aiming.aims import first_aim
-from splitbrain.bench.campaign.counting.causes import causes_of
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
-from splitbrain.bench.campaign.showing.words import totals
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.reports.sites import RunSites
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.campaign.grouping.failure_groups import causes_of
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.campaign.output.terminal import totals
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.search.crash_points.planning import first_aim
+from splitbrain.reports.metrics.crash_points import RunCoverage
 
 STORE = "compacting_store:system"
 JOB = Job(test=Test(STORE, world="simulated"))
@@ -27,7 +27,7 @@ WORK = {"aimed": 500, "drawn": 2000, "walk": 1000, "stall": 1000}
 
 def new_sites(job):
     own = (f"site {job.number}.{each}" for each in range(5))
-    return RunSites(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True)
+    return RunCoverage(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True)
 
 
 class Workers:
@@ -105,7 +105,7 @@ def test_the_kinds_get_their_shares_and_begin_short(tmp_path):
 
 
 def test_aimed_runs_without_new_sites_get_less(tmp_path):
-    jobs = search(tmp_path, Workers(sites=lambda _: RunSites(tried=("common",), has_sites=True)))
+    jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(tried=("common",), has_sites=True)))
     assert shares(jobs) == pytest.approx([0.07, 0.21, 0.41, 0.31], abs=0.05)
 
 
@@ -127,14 +127,16 @@ def test_a_kind_that_cannot_apply_is_left_out(tmp_path, given, kinds):
 
 def test_a_single_server_with_untried_sites_is_aimed_at_however_small_its_drawn_runs_are(tmp_path, monkeypatch):
     monkeypatch.setitem(WORK, "drawn", 10)
-    jobs = search(tmp_path, Workers(sites=lambda _: RunSites(untried=6, has_sites=True, avoided=("stall",))), 12, JOB)
+    jobs = search(
+        tmp_path, Workers(sites=lambda _: RunCoverage(untried=6, has_sites=True, avoided=("stall",))), 12, JOB
+    )
     assert [job.effort.kind for job in jobs] == ["aimed", "drawn"] * 6
     assert jobs[2].test.plan.aim.moves[0] == "blackout"
 
 
 def test_stalls_learn_their_points_end_in_kills_and_ride_along(tmp_path):
     def sites(job):
-        return RunSites(stalled=("stall: in f",) * (job.effort.kind == "stall"), has_sites=True)
+        return RunCoverage(stalled=("stall: in f",) * (job.effort.kind == "stall"), has_sites=True)
 
     jobs = search(tmp_path, Workers(sites=sites))
     rules = [test.plan.stalls for test in of_kind(jobs, "stall")]
@@ -152,7 +154,7 @@ def test_a_program_without_files_is_not_aimed_at_for_long(tmp_path):
 
 def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
     def sizes(job=CLUSTER, avoided=()):
-        jobs = search(tmp_path, Workers(sites=lambda _: RunSites(avoided=avoided)), 20, job)
+        jobs = search(tmp_path, Workers(sites=lambda _: RunCoverage(avoided=avoided)), 20, job)
         return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[4:6]]
 
     assert sizes() == [(3, 6, 16), (5, 10, 16)]
@@ -241,14 +243,14 @@ def test_causes_are_grouped_by_their_place():
     for cause, site in (("stale read", "a"), ("value nobody wrote", "a"), ("stale read", "b")):
         row = without_result(JOB, "invalid", "")
         tally.add(
-            replace(row, cause=f"linearizable: {cause}", found_by=("linearizable",), sites=RunSites(blamed=(site,)))
+            replace(row, cause=f"linearizable: {cause}", found_by=("linearizable",), sites=RunCoverage(blamed=(site,)))
         )
     assert [cause.count for cause in causes_of(tally, lambda _: None)] == [2, 1]
 
 
 def test_a_pass_says_which_operations_were_interrupted():
     tally, operations = Tally(), ("remove log", "rename new to snapshot", "write log")
-    sites = RunSites(seen=("a", "b", "c"), tried=("a",), operations=operations, interrupted=("write log",))
+    sites = RunCoverage(seen=("a", "b", "c"), tried=("a",), operations=operations, interrupted=("write log",))
     tally.add(replace(without_result(JOB, "valid", ""), sites=sites))
     first, *rows = (line.text.strip() for line in totals(tally, verbose=True))
     assert "1 of 3 crash points" in first
@@ -258,7 +260,7 @@ def test_a_pass_says_which_operations_were_interrupted():
 def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
     plan, jobs = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
     first = jobs.planned(plan.job(0))
-    jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
+    jobs.tell(replace(without_result(first, "invalid", ""), sites=RunCoverage(unplaced="set: lost", has_sites=True)))
     assert (first.unplaced, jobs.planned(plan.job(1)).unplaced) == ((), ("set: lost",))
 
 
@@ -268,7 +270,7 @@ def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, famil
     for number in range(7):
         job = jobs.planned(plan.job(number))
         aims.append(job.test.plan.aim)
-        sites = RunSites(masked_by=family if number == 0 else "", has_sites=True)
+        sites = RunCoverage(masked_by=family if number == 0 else "", has_sites=True)
         jobs.tell(replace(without_result(job, "valid", ""), sites=sites))
     # The fifth run begins before the fourth has ended, and so knows no more than the fourth.
     assert [move in aim.moves for aim in aims[1:]] == [False, False, False, False, True, True]

@@ -6,9 +6,9 @@ from made_up_runs import STORE, MadeUpRuns
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Test, run
-from splitbrain.bench.aiming.stall_blame import blame_stalls
-from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.search.suspension.localization import blame_stalls
 
 POINT = "stall: in swap, after pthread_mutex_unlock"
 

@@ -15,12 +15,12 @@ from msgspec.structs import replace
 from traced import needs_tracer, require
 
 from splitbrain import Fault, Outline, Plan, Stalls, Test, Trigger, UsageError, run
-from splitbrain.bench.aiming.stall_blame import blame_stalls
 from splitbrain.bench.investigation import Investigation
-from splitbrain.nemesis.aiming.stall_draws import StallDraws
-from splitbrain.nemesis.aiming.stall_sites import StallPoint
-from splitbrain.nemesis.aiming.staller import Staller
-from splitbrain.nemesis.fault import Place
+from splitbrain.bench.search.suspension.localization import blame_stalls
+from splitbrain.nemesis.fault import FaultLocation
+from splitbrain.nemesis.injection.suspension_points import SuspensionPoint
+from splitbrain.nemesis.injection.suspension_sampling import StallDraws
+from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -45,7 +45,7 @@ def module(*words):
 
 
 def point(name):
-    return StallPoint(symbol=name, step="before lock", in_source=str, function=str)
+    return SuspensionPoint(symbol=name, step="before lock", in_source=str, function=str)
 
 
 @pytest.mark.slow
@@ -160,10 +160,10 @@ def test_a_visit_elsewhere_does_not_change_the_length_of_a_stall():
 def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
     inside, other, own = (replace_data(point(name), function=name.__str__) for name in ("put", "get", "save"))
     stall = Fault(unit=0, family="stall", on="trigger", at=Trigger(moment="point", type=inside.site), lasts=SECOND)
-    effect = Mock(place=Place(server="n1", site="", operation="", words="", in_recovery=False))
+    effect = Mock(place=FaultLocation(server="n1", site="", operation="", words="", in_recovery=False))
     injector, levers = Mock(effects={0: effect}, points=Mock(due={})), Mock()
     injector.at_point = lambda server, _: injector.points.due.setdefault(server, [Mock(fault=stall)])
-    staller = Staller(Plan((stall,), Outline(SECOND)), None, {"n1": "server"}, seed=1)
+    staller = ThreadSuspender(Plan((stall,), Outline(SECOND)), None, {"n1": "server"}, seed=1)
     staller.join(injector, levers)
     for time, passed in ((0, inside), (SECOND // 2, other), (SECOND, own)):
         levers.time.now = time
@@ -181,7 +181,7 @@ def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(sy
     levers.servers.seen = {"n1": Mock(up=True, blocked=False, tries=0)}
     levers.time = Mock(now=0, call=lambda _, function, *given: timers.append(lambda: function(*given)))
     rules = replace(RULES, only=(point("put").site,), endings=("kill",), after_checkpoints=True)
-    staller = Staller(Plan((), Outline(SECOND), stalls=rules), None, {"n1": "server"}, seed=1)
+    staller = ThreadSuspender(Plan((), Outline(SECOND), stalls=rules), None, {"n1": "server"}, seed=1)
     staller.join(injector, levers)
     stands = staller.visit("n1", point("put"), 0).stands
     staller.began(injector.points.due.pop("n1")[0].fault)

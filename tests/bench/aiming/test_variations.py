@@ -6,16 +6,16 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Scene, Test, run
-from splitbrain.bench.aiming.walks import walking
-from splitbrain.bench.campaign.counting.causes import causes_of
-from splitbrain.bench.campaign.counting.inconclusive import objection_to
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.job import Job, carry_out, without_result
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.execution.job import Job, carry_out, without_result
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.campaign.grouping.failure_groups import causes_of
+from splitbrain.bench.campaign.grouping.inconclusive import objection_to
+from splitbrain.bench.campaign.grouping.tally import Tally
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.search.churn.planning import walking
 from splitbrain.errors import UsageError
-from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis import search_tuning
 from splitbrain.nemesis.scene import node_only_fields
 
 COMMIT = Scene(writes=1, ends_at="response")
@@ -65,11 +65,11 @@ def test_a_kill_falls_between_two_writes():
     assert all(each.writes for each in kills)
 
 
-@pytest.mark.parametrize("name", tuning.MESSAGE_FAULTS)
+@pytest.mark.parametrize("name", search_tuning.MESSAGE_FAULTS)
 def test_a_message_fault_lasts_while_consecutive_steps_name_it(name):
     faulty = replace(COMMIT, message_faults=[name])
     result = churn(faulty, faulty, faulty, COMMIT)
-    (fault,) = effects(result, tuning.MESSAGE_FAULTS[name].family)
+    (fault,) = effects(result, search_tuning.MESSAGE_FAULTS[name].family)
     ends_of_steps = [each.begins for each in result.timing.chosen if each.family == "partition"]
     assert fault.started < ends_of_steps[0] < ends_of_steps[2] < fault.stopped < ends_of_steps[3]
 
@@ -104,8 +104,8 @@ def test_variations_expose_bugs_to_clients(bug, scene):
 def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
     job = Job(test=Test("paxos", faults=faults))
     jobs = planned_jobs(job, tmp_path)
-    assert {each.test.workload for each in jobs[: tuning.RANDOM_RUNS_FIRST]} == {"register"}
-    assert {each.test.workload for each in jobs[tuning.RANDOM_RUNS_FIRST :]} == {"register", "kv"}
+    assert {each.test.workload for each in jobs[: search_tuning.RANDOM_RUNS_FIRST]} == {"register"}
+    assert {each.test.workload for each in jobs[search_tuning.RANDOM_RUNS_FIRST :]} == {"register", "kv"}
     for each in jobs:  # A campaign rebuilds the test from its row to save and shrink it.
         assert CampaignPlan(tests=(job,)).job_of(without_result(each, "invalid", "")).test == each.test
 

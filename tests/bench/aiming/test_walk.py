@@ -9,14 +9,14 @@ from msgspec.structs import replace
 from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Scene, Test, UsageError, run
-from splitbrain.bench.aiming.walks import walking
-from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, carry_out
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.nemesis.aiming.packet_count import PacketCount
-from splitbrain.nemesis.aiming.tuning import REACTION_TIME
-from splitbrain.reports.effort import Effort
+from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.search_tuning import REACTION_TIME
+from splitbrain.reports.metrics.search_cost import SearchCost
 
 WHOLE = Scene(writes=2, packets=2)
 
@@ -106,7 +106,7 @@ def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run
 def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
-    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=Effort("walk")), tell=results.append)
+    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=SearchCost("walk")), tell=results.append)
     assert (row.grade, row.effort.scenes) == ("invalid", 4)
     assert [scene.restarts for scene in row.plan.walk] == ["nobody", "survivor"]
     assert "2 packets after a write began" in results[0].record.place
@@ -125,6 +125,6 @@ def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, 
 )
 def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
     test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
-    row = carry_out(Job(test=test, blames=True, effort=Effort("walk", ((name, size),))))
+    row = carry_out(Job(test=test, blames=True, effort=SearchCost("walk", ((name, size),))))
     assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
     assert row.run_warnings[0] in row.ignored

@@ -11,11 +11,11 @@ from splitbrain import Test, UsageError
 from splitbrain.bench.applications import compose_file
 from splitbrain.bench.applications.declare import hashes_of, system_of
 from splitbrain.bench.applications.service import Volume
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.nemesis.handwritten import require_sense
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.nemesis.schedule_file import require_sense
 from splitbrain.systems.running.compose import split_extension
 
 EVERYTHING = {

@@ -9,9 +9,9 @@ from compose_files import write
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, run
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.failure import cause
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.reports.model.failure import cause
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 

@@ -12,7 +12,7 @@ from traced import needs_tracer
 from splitbrain import ContractError, Fault
 from splitbrain.bench.applications import mounts
 from splitbrain.bench.cli import main
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.model.failure import failure_of
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 

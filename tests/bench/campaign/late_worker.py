@@ -5,7 +5,7 @@ import sys
 
 import msgspec
 
-from splitbrain.bench.campaign.running.worker import main
+from splitbrain.bench.campaign.execution.worker import main
 
 assert signal.SIGINT in signal.pthread_sigmask(signal.SIG_BLOCK, ())
 signal.sigwait({signal.SIGINT})

@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from splitbrain.bench.campaign.running.store import read_about
+from splitbrain.bench.campaign.execution.store import read_about
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.errors import UsageError

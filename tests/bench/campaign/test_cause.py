@@ -5,9 +5,9 @@ from seed_search import failing, first, seeds
 from stored_plans import stored
 
 from splitbrain.bench.run import run
-from splitbrain.reports.cause import alike
-from splitbrain.reports.failure import cause
-from splitbrain.reports.legacy import name_of, title
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.legacy import name_of, title
 
 
 def causes(system: str, bug: str, **options: object) -> list[str]:
@@ -50,17 +50,21 @@ def test_how_many_findings_there_are_does_not_count() -> None:
     ],
 )
 def test_particulars_do_not_count(one: str, other: str) -> None:
-    assert alike(one) == alike(other)
+    assert normalize_message(one) == normalize_message(other)
 
 
 def test_a_crash_is_named_by_its_place() -> None:
-    assert alike("s1: Server.on_Ask at 0.328 s: KeyError: 1 (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
-    assert alike("s1: Server.on_Ask at 328 ns: KeyError: 'z' (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
+    assert (
+        normalize_message("s1: Server.on_Ask at 0.328 s: KeyError: 1 (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
+    )
+    assert (
+        normalize_message("s1: Server.on_Ask at 328 ns: KeyError: 'z' (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
+    )
 
 
 def test_names_without_digits_can_be_given() -> None:
-    assert alike("left leads, leftover does not", ("left",)) == "… leads, leftover does not"
-    assert alike("x" * 10_000, ("",)) == "x" * 160
+    assert normalize_message("left leads, leftover does not", ("left",)) == "… leads, leftover does not"
+    assert normalize_message("x" * 10_000, ("",)) == "x" * 160
 
 
 def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> None:
@@ -101,4 +105,4 @@ def test_a_cause_is_named_by_its_invariant_or_anomaly(stored: str, found_by: lis
     ],
 )
 def test_the_name_of_a_servers_crash_has_its_error_but_no_time_or_code(sentence, name):
-    assert name_of(f"crash: {alike(sentence, ['n2'])}", ["crash"]) == name
+    assert name_of(f"crash: {normalize_message(sentence, ['n2'])}", ["crash"]) == name

@@ -9,26 +9,26 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.counting.causes import Part, belongs_to, causes_of
-from splitbrain.bench.campaign.counting.examples import Keeping
-from splitbrain.bench.campaign.counting.explanation import Explanation
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.remembering.memory import Memory
-from splitbrain.bench.campaign.remembering.night import Night
-from splitbrain.bench.campaign.remembering.triage import triage_of
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.running.store import About
-from splitbrain.bench.campaign.showing.page import overview
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.store import CampaignMetadata
+from splitbrain.bench.campaign.grouping.examples import ExampleSaver
+from splitbrain.bench.campaign.grouping.explanation import Explanation
+from splitbrain.bench.campaign.grouping.failure_groups import Part, belongs_to, causes_of
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.campaign.output.page import overview
+from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
+from splitbrain.bench.campaign.tracking.failure_db import FailureDatabase
+from splitbrain.bench.campaign.tracking.triage import triage_of
 from splitbrain.bench.cli import main
-from splitbrain.bench.directories.directory import Results
+from splitbrain.bench.storage.run_directory import Results
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.record import Finding, Liveness, RunRecord, Size
-from splitbrain.reports.sites import RunSites
-from splitbrain.reports.story import Event, Story
-from splitbrain.reports.tested import Tested
-from splitbrain.reports.violation import Violation
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.model.record import Finding, Liveness, RunRecord, Size
+from splitbrain.reports.model.run_counts import RunCounts
+from splitbrain.reports.model.trace_summary import Event, TraceSummary
+from splitbrain.reports.model.violation import Violation
 
 STALE, STALE_CAS = "linearizable: stale read, of get", "linearizable: stale read, of cas"
 LOST = "linearizable: lost write, of get"
@@ -36,7 +36,7 @@ VOTED, FORGOT = "one-vote: … has voted for … and …", "one-vote: … forgot
 READ, FORWARD = "a.py: on_Request 3-5, read 9", "a.py: on_Request 3 7, forward 12"
 
 
-def failed(cause: str, job: Job | None = None, **fields: object) -> Row:
+def failed(cause: str, job: Job | None = None, **fields: object) -> ResultRow:
     row = without_result(job or Job(test=Test("raft")), "invalid", "")
     return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **fields)
 
@@ -61,7 +61,7 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
         effects=effects,
         findings=findings,
         liveness=Liveness(promised=False, met=True, sentence=""),
-        story=Story(sentences=(), events=(event,), look_at=(0,), needs=tuple(range(len(effects)))),
+        story=TraceSummary(sentences=(), events=(event,), look_at=(0,), needs=tuple(range(len(effects)))),
     )
     results = Results(record=record, violation=Violation(kind="", found_by="", sentence=""))
     return Part(group, Explanation(row, Path("report.html"), results, Size(100, 9, 5)))
@@ -121,22 +121,22 @@ def test_known_takes_the_new_name_and_the_old() -> None:
 def test_a_cause_has_the_rate_of_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
     tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=1)
-    night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
+    night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
     tally = night.tally
-    tally.add(failed(STALE, plan.job(0), tested=Tested(episodes={"kill": 1, "pause": 2})))
-    tally.add(failed(STALE_CAS, plan.job(1), tested=Tested(episodes={"pause": 1})))
+    tally.add(failed(STALE, plan.job(0), tested=RunCounts(episodes={"kill": 1, "pause": 2})))
+    tally.add(failed(STALE_CAS, plan.job(1), tested=RunCounts(episodes={"pause": 1})))
     tally.add(without_result(plan.job(2), "valid", ""))
     (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
     assert (cause.failures, cause.runs) == (2, 2)
     assert dict(cause.details)["Example"] == "Not shrunk, because a real-time run is not deterministic"
     assert dict(cause.details)["Faults in all its runs"] == "pause"
-    assert Keeping(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
+    assert ExampleSaver(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
 
 
 def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
     plan = CampaignPlan(tests=(Job(test=Test("raft")),), seconds=120)
     tally = Tally()
-    keeping = Keeping(tmp_path, plan, tally, examples=1, shrink_seconds=60, at_once=2)
+    keeping = ExampleSaver(tmp_path, plan, tally, examples=1, shrink_seconds=60, at_once=2)
     assert keeping.reserve() == 0
     for number, cause in enumerate((STALE, LOST, VOTED, FORGOT)):
         tally.add(failed(cause, plan.job(number), seconds=0.1))
@@ -175,6 +175,6 @@ def test_each_cause_has_a_shrunk_run(
 def test_a_loss_stays_apart_from_stale_reads_at_the_same_crash_point(known, failures) -> None:
     tally = Tally(known=known)
     for cause in (STALE, STALE_CAS, LOST):
-        tally.add(failed(cause, sites=RunSites(blamed=("before sync log",))))
+        tally.add(failed(cause, sites=RunCoverage(blamed=("before sync log",))))
     groups = {cause.name: cause.count for cause in causes_of(tally, lambda row: None)}
     assert (groups, tally.failures) == ({"stale read": 2, "lost write": 1}, failures)

@@ -19,11 +19,11 @@ from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_mome
 from traced import needs_tracer
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running import dask_messages, dask_pool
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.pool import Limits
+from splitbrain.bench.campaign.execution import dask_messages, dask_pool
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.pool import Limits
 from splitbrain.bench.cli import main
-from splitbrain.bench.worlds.bundle import bundle_of
+from splitbrain.bench.runtimes.bundle import bundle_of
 
 distributed = pytest.importorskip("distributed")
 
@@ -151,7 +151,7 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
 
 
 def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.running.dask_calls.CALL_TIMEOUT_SECONDS", 0.1)
+    monkeypatch.setattr("splitbrain.bench.campaign.execution.dask_calls.CALL_TIMEOUT_SECONDS", 0.1)
     assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == 254
     assert "tcp://127.0.0.1:1: no Dask scheduler responds" in capsys.readouterr().err
     assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == 254

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.campaign.counting.unreached import branches
-from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.grouping.branch_coverage import branches
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
 

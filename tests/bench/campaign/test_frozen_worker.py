@@ -11,11 +11,11 @@ from dask_cluster import dask_cluster, wait_until
 from kv_project import COMMAND
 
 from splitbrain import Test, UsageError
-from splitbrain.bench.campaign.running import dask_pool
-from splitbrain.bench.campaign.running.batches import Batch
-from splitbrain.bench.campaign.running.dask_calls import connect
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.worlds.bundle import bundle_of
+from splitbrain.bench.campaign.execution import dask_pool
+from splitbrain.bench.campaign.execution.batches import Batch
+from splitbrain.bench.campaign.execution.dask_calls import connect
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.runtimes.bundle import bundle_of
 
 pytest.importorskip("distributed")
 pytestmark = pytest.mark.slow

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from killable import CYCLES, begin, lines, require_complete, wait_for_a_moment
 
-from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.bench.worlds.processes.workspace import start_of
+from splitbrain.bench.runtimes.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.workspace import start_of
 
 pytestmark = pytest.mark.parametrize("seed", range(CYCLES))
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.loop import until, work_off
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.loop import until, work_off
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.test import Test
 
 JOBS = [Job(number=number, test=Test(system="ping_pong", seed=number)) for number in range(10)]
@@ -28,19 +28,19 @@ class Backwards:
         self.began.append(job.number)
         self._running.append(job)
 
-    def wait(self, seconds: float) -> Sequence[Row]:
+    def wait(self, seconds: float) -> Sequence[ResultRow]:
         return [without_result(self._running.pop(), "valid", "")]
 
 
 def test_every_test_is_told_of_once() -> None:
-    executor, rows = Backwards(), list[Row]()
+    executor, rows = Backwards(), list[ResultRow]()
     work_off(JOBS, executor, rows.append, lambda: True)
     assert executor.began == [*range(10)]
     assert sorted(row.number for row in rows) == [*range(10)]
 
 
 def test_those_that_run_are_waited_for_when_no_more_are_wanted() -> None:
-    executor, rows = Backwards(), list[Row]()
+    executor, rows = Backwards(), list[ResultRow]()
     work_off(JOBS, executor, rows.append, lambda: len(rows) < 2)
     assert sorted(row.number for row in rows) == executor.began == [0, 1, 2, 3]
 

@@ -3,10 +3,10 @@
 import pytest
 from markdown_it import MarkdownIt
 
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.remembering.triage import Triage
-from splitbrain.bench.campaign.showing.markdown import markdown
-from splitbrain.reports.tested import Tested
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.campaign.output.markdown import markdown
+from splitbrain.bench.campaign.tracking.triage import Triage
+from splitbrain.reports.model.run_counts import RunCounts
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_markup_and_mentions_are_inactive(text: str, code: list[str]) -> None:
 
 def test_own_sentences_are_not_cut(monkeypatch: pytest.MonkeyPatch) -> None:
     sentence = ", ".join(["68 messages.duplicate"] * 15)
-    monkeypatch.setattr("splitbrain.bench.campaign.showing.markdown.tested_sentence", lambda tested: sentence)
+    monkeypatch.setattr("splitbrain.bench.campaign.output.markdown.tested_sentence", lambda tested: sentence)
     tally = Tally(keep=1)
-    tally.by_system["raft"] = Tested()
+    tally.by_system["raft"] = RunCounts()
     assert sentence in markdown("nightly", Triage(tally))

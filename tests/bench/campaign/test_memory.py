@@ -15,13 +15,13 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.remembering.memory import Example, Remembered, Repeats, Sample
-from splitbrain.bench.campaign.remembering.passes import chance_of_none, is_gone, missing_passes
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure
+from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_gone, missing_passes
 from splitbrain.bench.cli import main
-from splitbrain.reports.origin import Origin
-from splitbrain.reports.sites import RunSites
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.model.origin import Origin
 
 pytestmark = pytest.mark.slow
 
@@ -61,7 +61,7 @@ class Scripted:
         self._begun.append(job)
         self.busy = True
 
-    def wait(self, seconds: float) -> list[Row]:
+    def wait(self, seconds: float) -> list[ResultRow]:
         job, self.busy = self._begun[-1], False
         letter, *sites = shlex.split(self._script(job.test))
         if letter == "^":
@@ -83,7 +83,7 @@ class Scripted:
             plan = job.test.plan
             if plan and plan.aim:
                 plan = replace(plan, aim=replace(plan.aim, only=blamed, blamed=blamed))
-            row = replace(row, sites=RunSites(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
+            row = replace(row, sites=RunCoverage(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
         return [row]
 
 
@@ -293,7 +293,7 @@ def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
 
 
 def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.remembering.nights.NIGHTS", 2)
+    monkeypatch.setattr("splitbrain.bench.campaign.tracking.retention.RETAINED_CAMPAIGNS", 2)
     night(".", 1, "raft --name n-2")
     night(only(1), 30)
     (example,) = Path("runs/n").glob("*/test.json")
@@ -315,15 +315,17 @@ def test_junit_has_one_failed_case_for_each_cause(night: Nights) -> None:
     ]
 
 
-def remembered(failures: int, runs: int, passes: int, repeats: Repeats) -> Remembered:
+def remembered(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:
     example = Example(cause="", name="", sentence="", test={})
     sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
-    return Remembered(system="", system_name="", examples=(example,), samples=(sample,), repeats=repeats, last_seen="")
+    return TrackedFailure(
+        system="", system_name="", examples=(example,), samples=(sample,), repeats=repeats, last_seen=""
+    )
 
 
 @pytest.mark.parametrize(("failures", "runs", "missing"), [(3, 3, 3), (1, 10, 190), (1, 4, 76)])
 def test_the_missing_passes_are_told(failures: int, runs: int, missing: int) -> None:
-    assert missing_passes(remembered(failures, runs, 0, Repeats())) == missing
+    assert missing_passes(remembered(failures, runs, 0, RerunCounts())) == missing
 
 
 @pytest.mark.parametrize(("of_test", "of_plan"), [(0.3, 0.3), (0.05, 0.05), (0.05, 0.3), (0.02, 0.7), (0.2, 0.02)])
@@ -340,7 +342,7 @@ def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan
         )
         both = min(passes(of_test), passes(of_plan))
         wrong += failures > 0 and is_gone(
-            remembered(failures, 20, both, Repeats(failures=measured, runs=8, passes=both))
+            remembered(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
         )
     assert wrong / trials <= 0.05
 

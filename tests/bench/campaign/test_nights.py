@@ -7,10 +7,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from splitbrain.bench.campaign.running.store import read_repeats, read_rows
+from splitbrain.bench.campaign.execution.store import read_repeats, read_rows
 from splitbrain.bench.cli import main
-from splitbrain.bench.serving.index import RunIndex
-from splitbrain.reports.templating import render_template
+from splitbrain.bench.web.index import RunIndex
+from splitbrain.reports.html.templating import render_template
 
 STORE = """
 from dataclasses import replace

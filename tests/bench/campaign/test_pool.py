@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from stored_plans import stored
 
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.pool import Limits, Pool
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.pool import Limits, Pool
+from splitbrain.bench.campaign.execution.row import ResultRow
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.worlds.processes.launch import search_path
-from splitbrain.bench.worlds.processes.throttling import tree
+from splitbrain.bench.runtimes.processes.launch import search_path
+from splitbrain.bench.runtimes.processes.throttling import tree
 
 
 @pytest.fixture(autouse=True)
@@ -39,7 +39,7 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
 )
 @pytest.mark.slow
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:
-    rows: list[Row] = []
+    rows: list[ResultRow] = []
     with Pool(1, limits) as pool:
         work_off(jobs(f"deadly_systems:{system}", 6, operations=5), pool, rows.append, lambda: True)
     assert sorted(row.number for row in rows) == [*range(6)]
@@ -50,7 +50,7 @@ def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, gra
 
 @pytest.mark.slow
 def test_a_test_whose_process_is_killed_runs_again() -> None:
-    rows: list[Row] = []
+    rows: list[ResultRow] = []
     asked = iter(range(1000))
 
     def more() -> bool:
@@ -67,8 +67,8 @@ def test_a_test_whose_process_is_killed_runs_again() -> None:
 @pytest.mark.slow
 def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
-    monkeypatch.setattr("splitbrain.bench.campaign.running.pool.MODULE", "late_worker")
-    rows: list[Row] = []
+    monkeypatch.setattr("splitbrain.bench.campaign.execution.pool.MODULE", "late_worker")
+    rows: list[ResultRow] = []
     with Pool(2) as pool:
         for job in jobs("raft", 2):
             pool.begin(job)
@@ -91,7 +91,7 @@ def test_tests_in_real_time_run_alone() -> None:
 FORKING = """
 import contextlib, os, sys
 from splitbrain import Test
-from splitbrain.bench.campaign.running import job, loop, pool
+from splitbrain.bench.campaign.execution import job, loop, pool
 
 pool.MODULE = "no_such_module"  # a copy of this process needs none
 tests = [Test(system="deadly_systems:ends", seed=seed, faults="none", operations=5) for seed in range(6)]
@@ -118,7 +118,7 @@ def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
 
 @pytest.mark.slow
 def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_path) -> None:
-    fatal = "import os, splitbrain.reports.page as page\npage.render = lambda *_, **__: os._exit(7)\n"
+    fatal = "import os, splitbrain.reports.html.run_page as page\npage.render = lambda *_, **__: os._exit(7)\n"
     (tmp_path / "sitecustomize.py").write_text(fatal)
     monkeypatch.syspath_prepend(tmp_path)
     job, early, rows = Job(test=stored("stale backup"), directory=str(tmp_path / "run")), [], []

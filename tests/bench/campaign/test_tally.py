@@ -6,15 +6,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from splitbrain.bench.campaign.counting.causes import causes_of
-from splitbrain.bench.campaign.counting.symptom import Symptom
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.showing.words import table, totals
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.grouping.failure_groups import causes_of
+from splitbrain.bench.campaign.grouping.signature import FailureSignature
+from splitbrain.bench.campaign.grouping.tally import Tally
+from splitbrain.bench.campaign.output.terminal import table, totals
 
 
-def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> Row:
-    return Row(
+def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> ResultRow:
+    return ResultRow(
         number=seed,
         system=system,
         workload="kv",
@@ -79,7 +79,9 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
 
 
 def test_what_is_new_comes_first_and_what_is_known_last() -> None:
-    tally = Tally(before={Symptom.of(row(0, cause=each)).key for each in ("old", "often")}, known=["raft: known*"])
+    tally = Tally(
+        before={FailureSignature.of(row(0, cause=each)).key for each in ("old", "often")}, known=["raft: known*"]
+    )
     rows = [
         *(row(seed, cause="often") for seed in range(3)),
         row(3, cause="known: …"),
@@ -116,7 +118,7 @@ def test_a_cause_is_still_known_by_its_former_wording() -> None:
     recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
     for cause, former in recorded.items():
         for known in (former, f"raft: {former}", f"*{former[-30:]}"):
-            tally = Tally(known=[known], before=Symptom.of(row(0, cause=former)).keys)
+            tally = Tally(known=[known], before=FailureSignature.of(row(0, cause=former)).keys)
             group = tally.add(row(1, cause=cause))
             assert group is not None
             assert (group.known, group.new, tally.failures) == (True, False, 0), known
@@ -135,6 +137,6 @@ def test_inconclusive_runs_are_grouped_by_reason_code() -> None:
 def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_codes() -> None:
     stored = row(0, "inert", "inert: … faults were planned, and not one had an effect")
     today = row(1, "inert", "inert: … faults were planned, but none had an effect")
-    tally = Tally(before=Symptom.of(stored).keys, known=[stored.cause])
+    tally = Tally(before=FailureSignature.of(stored).keys, known=[stored.cause])
     group = tally.add(replace(today, reason_code="no-fault-effect"))
     assert (group.known, group.is_old) == (True, True)

@@ -3,15 +3,15 @@
 from pathlib import Path
 
 from splitbrain import Test
-from splitbrain.bench.campaign.remembering.memory import Memory
-from splitbrain.bench.campaign.remembering.night import Night
-from splitbrain.bench.campaign.remembering.triage import triage_of
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.plan import CampaignPlan
-from splitbrain.bench.campaign.running.store import About
-from splitbrain.bench.campaign.showing.junit import junit
-from splitbrain.bench.campaign.showing.page import overview
-from splitbrain.bench.campaign.showing.words import digest, table
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.store import CampaignMetadata
+from splitbrain.bench.campaign.output.junit import junit
+from splitbrain.bench.campaign.output.page import overview
+from splitbrain.bench.campaign.output.terminal import digest, table
+from splitbrain.bench.campaign.tracking.campaign_run import CampaignRun
+from splitbrain.bench.campaign.tracking.failure_db import FailureDatabase
+from splitbrain.bench.campaign.tracking.triage import triage_of
 
 
 def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
@@ -26,7 +26,7 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=2)
     named = ["isolation=serializable", "isolation=snapshot", "servers=3", "servers=5", "bug reads-locally"]
     assert plan.variants == [*named, ""]
-    night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
+    night = CampaignRun(tmp_path, CampaignMetadata(plan=plan, provenance={}), FailureDatabase())
     tally = night.tally
     for job in plan.left(()):
         tally.add(without_result(job, "invalid" if job.test.bug else "valid", ""))

@@ -12,15 +12,15 @@ from msgspec.structs import replace
 from splitbrain import Completion, History, Invocation, Test, UsageError, Validity, cas_register, check, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.moves import Move, parse
-from splitbrain.bench.exploring.breadth_first import NATIVE, search
-from splitbrain.bench.exploring.configurations import Configurations
-from splitbrain.bench.exploring.execution import Execution, Step
-from splitbrain.bench.exploring.exploration import Explored, Strategy, explore
-from splitbrain.bench.exploring.fingerprints import fingerprint
-from splitbrain.bench.exploring.problem import Bounds, Problem
-from splitbrain.bench.exploring.space import Space
-from splitbrain.bench.exploring.traces import as_test
-from splitbrain.bench.worlds.actions import Completed
+from splitbrain.bench.model_checking.breadth_first import NATIVE, search
+from splitbrain.bench.model_checking.configurations import Configurations
+from splitbrain.bench.model_checking.execution import Execution, Step
+from splitbrain.bench.model_checking.exploration import Explored, Strategy, explore
+from splitbrain.bench.model_checking.fingerprints import fingerprint
+from splitbrain.bench.model_checking.problem import Bounds, Problem
+from splitbrain.bench.model_checking.space import Space
+from splitbrain.bench.model_checking.traces import as_test
+from splitbrain.bench.runtimes.actions import Completed
 
 
 def problem(system: str, bug: str | None = None, servers: int | None = None, clients: int = 1) -> Problem:

@@ -25,8 +25,8 @@ from splitbrain.bench.labs.catalogue import bundled
 from splitbrain.bench.labs.exam import Exam
 from splitbrain.bench.labs.grading import Mark, failure, mark_with_page
 from splitbrain.bench.labs.lab import LABS, cases_of
-from splitbrain.bench.worlds.processes import workspace
-from splitbrain.bench.worlds.processes.workspace import cpu_of, start_of
+from splitbrain.bench.runtimes.processes import workspace
+from splitbrain.bench.runtimes.processes.workspace import cpu_of, start_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the sandbox needs Linux")
 

@@ -5,14 +5,14 @@ from msgspec.structs import replace
 from seed_search import seeds
 
 from splitbrain import Request, Test, run
-from splitbrain.bench.driving.preparation import prepare
-from splitbrain.bench.inquiry.rerun import observed
-from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.bench.diagnosis.rerun import observed
+from splitbrain.bench.runner.preparation import prepare
+from splitbrain.reports.events.schema import Change, Event, Message, Node, Send, Trace
+from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.trace.conclusions import with_executed_twice
 from splitbrain.reports.trace.executed_twice import executed_twice
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
-from splitbrain.reports.trace.schema import Change, Event, Message, Node, Send, Trace
 
 pytestmark = pytest.mark.slow
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 def traced(test):
     prepared, result = prepare(test, None), run(test)
     world, _ = observed(prepared, None, lambda: None)
-    trace = trace_of_steps(world.observed, JudgedRun(result.record, result.history, ()), prepared.deployment.groups)
+    trace = trace_of_steps(world.observed, CheckedRun(result.record, result.history, ()), prepared.deployment.groups)
     return trace, result.history.operations
 
 

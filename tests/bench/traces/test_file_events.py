@@ -4,9 +4,9 @@ import pytest
 from traces import comment_at, selected, trace_of, traced_run
 
 from splitbrain import ContractError, Fault, Request, Test, run
-from splitbrain.bench.worlds.simulated.file_history import FileHistory
-from splitbrain.reports.trace.schema import IMPORTANT
-from splitbrain.reports.trace.state import state_after
+from splitbrain.bench.runtimes.simulated.file_history import FileHistory
+from splitbrain.reports.events.schema import IMPORTANT
+from splitbrain.reports.events.state import state_after
 from splitbrain.systems.file_log import FileLog
 from splitbrain.systems.file_tree import GONE, ROOT, Entry
 from splitbrain.systems.storage import Disk, NodeStorage

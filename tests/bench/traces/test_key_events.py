@@ -9,21 +9,21 @@ from stored_plans import stored
 from traces import selected, trace_of, traced_run
 
 from splitbrain import Fault, Request, Test, Trigger, run
-from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.definition.catalogue import workload
-from splitbrain.bench.exploring.exploration import Strategy, explore
-from splitbrain.bench.exploring.problem import Problem
-from splitbrain.bench.exploring.traces import as_test
-from splitbrain.bench.inquiry.inquiry import Inquiry
-from splitbrain.bench.inquiry.required_faults import with_tried_faults
+from splitbrain.bench.diagnosis.required_faults import with_tried_faults
+from splitbrain.bench.diagnosis.trace_rerun import TraceRerun
 from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.model_checking.exploration import Strategy, explore
+from splitbrain.bench.model_checking.problem import Problem
+from splitbrain.bench.model_checking.traces import as_test
 from splitbrain.bench.run import Recording
-from splitbrain.bench.shrinking.smallest import keep_smallest
+from splitbrain.bench.shrinking.stored_run import shrink_and_save
+from splitbrain.bench.time_budget import TimeBudget
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.events.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event, KeyEventReason, Trace
+from splitbrain.reports.events.state import state_after
 from splitbrain.reports.trace.listing import Filter, listing
-from splitbrain.reports.trace.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event, Key, Trace
-from splitbrain.reports.trace.state import state_after
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.systems.exactly_once.bugs import VolatileTable
 from splitbrain.systems.sharded.configuration import shard_of
@@ -120,7 +120,9 @@ def test_of_many_faults_the_one_that_dropped_the_write_is_required(tmp_path):
 
 def test_each_result_of_the_reruns_has_its_own_label():
     results = {0: True, 1: None, 2: False}
-    events = tuple(Event(id=unit, time=unit, kind="fault", fault=unit, key=Key("fault", IMPORTANT)) for unit in results)
+    events = tuple(
+        Event(id=unit, time=unit, kind="fault", fault=unit, key=KeyEventReason("fault", IMPORTANT)) for unit in results
+    )
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in results]
     trials = SimpleNamespace(takes=lambda effect: results[effect.unit])
     trace = with_tried_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
@@ -129,7 +131,7 @@ def test_each_result_of_the_reruns_has_its_own_label():
 
 
 def test_a_partial_list_of_required_faults_counts_the_other_faults_before_the_failure():
-    events = (Event(id=0, time=2, kind="fault", fault=2, key=Key("fault", IMPORTANT)),)
+    events = (Event(id=0, time=2, kind="fault", fault=2, key=KeyEventReason("fault", IMPORTANT)),)
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in range(4)]
     trials = SimpleNamespace(takes=lambda _: True)
     trace = with_tried_faults(Trace(format=1, nodes=(), events=events, total=1), effects, trials)
@@ -146,14 +148,14 @@ def test_a_verdict_that_names_no_operation_blames_no_event(tmp_path, monkeypatch
 
 
 def test_a_passing_run_is_not_rerun(tmp_path, monkeypatch):
-    monkeypatch.setattr(Inquiry, "trace", None)
+    monkeypatch.setattr(TraceRerun, "trace", None)
     result = run(passing("exactly_once").test, tmp_path)
     assert (result.grade, result.record.story, result.unwritten) == ("valid", None, ())
     assert read_trace(result.directory) is None
 
 
 def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_path, monkeypatch):
-    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.SECONDS", -1)
+    monkeypatch.setattr("splitbrain.bench.diagnosis.trace_rerun.SECONDS", -1)
     trace = trace_of(run(stored("lost copy"), tmp_path))
     assert "Not recorded" in labels(trace)
     assert selected(trace, id=trace.failure, kind="complete")
@@ -196,7 +198,7 @@ def test_the_telling_event_of_each_kind_of_mistake(name, wanted, tmp_path):
 )
 def test_the_key_events_of_a_minimized_run(name, wanted, is_executed_twice, tmp_path):
     result = run(stored(name), tmp_path / "run", trials=False)
-    smallest, _ = keep_smallest(result, tmp_path / "run", Investigation(Allowance(100)))
+    smallest, _ = shrink_and_save(result, tmp_path / "run", Investigation(TimeBudget(100)))
     assert_recorded(smallest)
     trace = trace_of(smallest)
     assert selected(trace, IMPORTANT, **wanted)

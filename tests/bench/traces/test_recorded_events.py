@@ -10,12 +10,12 @@ from traces import trace_of, traced_run
 
 from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
-from splitbrain.bench.inquiry import inquiry
+from splitbrain.bench.diagnosis import trace_rerun
 from splitbrain.bench.run import Recording
-from splitbrain.bench.worlds.simulated.file_history import FileHistory
-from splitbrain.bench.worlds.simulated.observer import ObservedSimulator
-from splitbrain.reports.trace.state import states
-from splitbrain.reports.trace.values import encode
+from splitbrain.bench.runtimes.simulated.file_history import FileHistory
+from splitbrain.bench.runtimes.simulated.observer import ObservedSimulator
+from splitbrain.reports.events.state import states
+from splitbrain.reports.events.values import encode
 
 BATCHES = 10
 PLANTED = [
@@ -69,8 +69,8 @@ def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
     ],
 )
 def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch):
-    monkeypatch.setattr(inquiry, "WATCHED", 60)
-    monkeypatch.setattr(inquiry, "WATCHED_OF_SERVICES", 200)
+    monkeypatch.setattr(trace_rerun, "WATCHED", 60)
+    monkeypatch.setattr(trace_rerun, "WATCHED_OF_SERVICES", 200)
     result = traced_run(stored(name), tmp_path)
     trace = trace_of(result)
     assert len(trace.windows) > 1

@@ -8,9 +8,9 @@ from traces import traced_run
 from splitbrain import Test
 from splitbrain.bench.cli.demo import DEMO
 from splitbrain.bench.definition.catalogue import system
-from splitbrain.reports.operation_values import written
-from splitbrain.reports.trace.table import table_lines
-from splitbrain.reports.violation import violation_of
+from splitbrain.reports.formatting.operation_values import written
+from splitbrain.reports.model.violation import violation_of
+from splitbrain.reports.terminal.event_table import table_lines
 from splitbrain.systems.primary_backup.client import Client
 from splitbrain.systems.primary_backup.server import Refuse, Server
 

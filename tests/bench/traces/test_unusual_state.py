@@ -12,9 +12,9 @@ import numpy as np
 import pytest
 
 from splitbrain import run
-from splitbrain.bench.worlds.services.machine.memory import data_of
+from splitbrain.bench.runtimes.services.machine.memory import data_of
+from splitbrain.reports.events.values import encode
 from splitbrain.reports.trace.storage import read_trace
-from splitbrain.reports.trace.values import encode
 
 
 @dataclasses.dataclass(slots=True, eq=False)

@@ -13,11 +13,11 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
-from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import recorded_here
-from splitbrain.reports.failure import cause
-from splitbrain.reports.sites import RunSites
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.model.failure import cause
 from splitbrain.reports.trace.storage import read_trace
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
@@ -144,7 +144,7 @@ def test_an_application_seldom_gets_aimed_runs_and_stalls(tmp_path: Path) -> Non
     rare = {}
     for number in range(17):
         job = jobs.planned(Job(number=number, test=test))
-        sites = RunSites(tried=tuple(f"site {number}.{each}" for each in range(9) if job.blames), has_sites=True)
+        sites = RunCoverage(tried=tuple(f"site {number}.{each}" for each in range(9) if job.blames), has_sites=True)
         jobs.tell(msgspec.structs.replace(without_result(job, "valid", ""), sites=sites))
         rare |= {number: job.effort.kind} if job.effort and job.blames else {}
     assert rare == {6: "aimed", 8: "stall", 13: "stall", 16: "aimed"}

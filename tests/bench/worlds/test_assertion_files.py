@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.assertions import collector, files
-from splitbrain.bench.worlds.assertions.collector import Collector
-from splitbrain.bench.worlds.assertions.files import VARIABLE, AssertionFiles
-from splitbrain.bench.worlds.world import WorldRecord
-from splitbrain.reports.assertions import Assertion, Shares
+from splitbrain.bench.runtimes.assertions import collector, files
+from splitbrain.bench.runtimes.assertions.collector import Collector
+from splitbrain.bench.runtimes.assertions.files import VARIABLE, AssertionFiles
+from splitbrain.bench.runtimes.runtime import RuntimeRecord
+from splitbrain.reports.model.assertions import Assertion, Shares
 
 END = 1000
 
@@ -33,9 +33,9 @@ class Server:
             file.write(text)
         self.files.look(0)
 
-    def end(self) -> WorldRecord:
+    def end(self) -> RuntimeRecord:
         self.files.end(0)
-        return self.collector.added_to(WorldRecord(effects=()), END)
+        return self.collector.added_to(RuntimeRecord(effects=()), END)
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ def line(kind: str = "always", message: str = "it holds", **fields: Any) -> str:
     return json.dumps({"antithesis_assert": {"assert_type": kind, "message": message, **fields}}) + "\n"
 
 
-def doubt(record: WorldRecord) -> str:
+def doubt(record: RuntimeRecord) -> str:
     assert record.objection is not None
     assert record.objection[0] == "unknown"
     return record.objection[1]
@@ -121,7 +121,7 @@ def test_a_line_may_come_in_pieces_or_share_its_end_with_another(server: Server)
 def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life(server: Server) -> None:
     server.write(line(condition=False)[:30])
     first = server.path
-    assert server.end() == WorldRecord(effects=())
+    assert server.end() == RuntimeRecord(effects=())
     server.start()
     assert server.path != first
     server.write(line(condition=False).rstrip())

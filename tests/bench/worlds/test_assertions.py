@@ -18,12 +18,12 @@ from traced import needs_tracer, require
 
 from splitbrain import Fault, Request, RunResult, Trigger, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.directories.directory import read_record, read_servers
-from splitbrain.bench.worlds.assertions.files import VARIABLE
+from splitbrain.bench.runtimes.assertions.files import VARIABLE
+from splitbrain.bench.storage.run_directory import read_record, read_servers
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import ContractError
-from splitbrain.reports.failure import cause
-from splitbrain.reports.record import EXACT_REPLAY
+from splitbrain.reports.model.failure import cause
+from splitbrain.reports.model.record import EXACT_REPLAY
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND
 

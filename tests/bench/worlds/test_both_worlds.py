@@ -6,16 +6,16 @@ import pytest
 import sshd
 from note_servers import Driver, deploy, example, system
 
+from splitbrain.bench.definition.mode_names import WORLDS
 from splitbrain.bench.definition.network_names import NETWORKS
-from splitbrain.bench.definition.world_names import WORLDS
-from splitbrain.bench.worlds.actions import Discard, Undo
-from splitbrain.bench.worlds.choice import kind_of
-from splitbrain.bench.worlds.kind import Setting
-from splitbrain.bench.worlds.processes.networks.network import missing
-from splitbrain.nemesis.fault import Moment, Trigger
+from splitbrain.bench.runtimes.actions import Discard, Undo
+from splitbrain.bench.runtimes.kind import RuntimeConfig
+from splitbrain.bench.runtimes.processes.networks.network import missing
+from splitbrain.bench.runtimes.registry import kind_of
+from splitbrain.nemesis.fault import Trigger, TriggerEvent
 from splitbrain.support.units import MILLISECOND
 
-MOMENTS: tuple[Moment, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
+MOMENTS: tuple[TriggerEvent, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
 
 
 @pytest.fixture(scope="module", params=[*WORLDS, "namespaces", "proxies"])
@@ -31,7 +31,7 @@ def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
             pytest.skip(f"no hosts to reach over SSH: {reason}")
         changes["remote"] = sshd.reached(request.getfixturevalue("hosts"))
     test = example(**changes)
-    with kind_of(system, test).open(Setting(test, system, deploy(2, None))) as world:
+    with kind_of(system, test).open(RuntimeConfig(test, system, deploy(2, None))) as world:
         yield Driver(world)
 
 
@@ -129,7 +129,7 @@ def test_faults_of_messages_have_effects_that_are_counted(driver: Driver, family
 
 @pytest.mark.slow
 @pytest.mark.parametrize("moment", MOMENTS)
-def test_a_trigger_strikes_the_server_at_which_its_moment_comes(driver: Driver, moment: Moment) -> None:
+def test_a_trigger_strikes_the_server_at_which_its_moment_comes(driver: Driver, moment: TriggerEvent) -> None:
     epochs = driver.notes("s1")[0], driver.notes("s2")[0]
     driver.arm("kill", Trigger(moment=moment, node="s1,s2"))
     driver.ask("note-synced", "s2", "a")

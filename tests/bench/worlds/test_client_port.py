@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from splitbrain import Database
-from splitbrain.bench.worlds.databases import client_port
+from splitbrain.bench.runtimes.adapters import client_port
 from splitbrain.support.units import SECOND
 
 

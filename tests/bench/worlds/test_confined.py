@@ -9,8 +9,8 @@ import confine
 import pytest
 from traced import needs_namespaces
 
-from splitbrain.bench.directories.directory import read_recorded
-from splitbrain.bench.exits import BAD_INPUT
+from splitbrain.bench.exit_codes import BAD_INPUT
+from splitbrain.bench.storage.run_directory import read_recorded
 
 pytestmark = [needs_namespaces, pytest.mark.slow]
 

@@ -8,9 +8,9 @@ import threading
 import pytest
 
 from splitbrain import Fault
-from splitbrain.bench.worlds.running.containers.delay_line import with_checksum
-from splitbrain.bench.worlds.running.containers.relay import Relay
-from splitbrain.bench.worlds.running.containers.rules import outnumbered
+from splitbrain.bench.runtimes.live_cluster.containers.delay_line import with_checksum
+from splitbrain.bench.runtimes.live_cluster.containers.relay import Relay
+from splitbrain.bench.runtimes.live_cluster.containers.rules import outnumbered
 from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.topology import Grudge, one_way, split
 

@@ -31,7 +31,7 @@ from docker_engine import (
 )
 
 from splitbrain import UsageError
-from splitbrain.bench.worlds.running.ledger import abandoned
+from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
 from splitbrain.systems.running.description import cluster_of
 
 pytestmark = [pytest.mark.containers, pytest.mark.slow]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.running.contexts import current, pinned
+from splitbrain.bench.runtimes.live_cluster.contexts import current, pinned
 
 
 def output(line: str, environment: dict[str, str]) -> str:

@@ -19,12 +19,12 @@ from compose_project import until
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.definition.network_names import CARRIED
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.worlds.choice import KINDS, kind_of_test
-from splitbrain.bench.worlds.processes.networks import network
-from splitbrain.bench.worlds.processes.shims import library
-from splitbrain.bench.worlds.tracer.self_test import obstacle
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runtimes.processes.networks import network
+from splitbrain.bench.runtimes.processes.shims import library
+from splitbrain.bench.runtimes.registry import KINDS, runtime_kind_for
+from splitbrain.bench.runtimes.tracer.self_test import obstacle
+from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, STORAGE
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.loading import resolve
@@ -277,4 +277,4 @@ def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: st
     ],
 )
 def test_the_kind_of_a_test_is_known_even_without_its_system(given: dict[str, object], kind: str) -> None:
-    assert kind_of_test(Test(seed=1, **given)) is resolve(KINDS[kind])
+    assert runtime_kind_for(Test(seed=1, **given)) is resolve(KINDS[kind])

@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 from random import Random
 
-from splitbrain.bench.worlds.databases.corruption import corrupt, stored_files
+from splitbrain.bench.runtimes.adapters.corruption import corrupt, stored_files
 
 LOG = b"record" * 100 + bytes(50_000)
 

@@ -6,8 +6,8 @@ from textwrap import indent
 
 import pytest
 
-from splitbrain.bench.worlds.crash import origin_of, origin_of_exit
-from splitbrain.reports.origin import Origin
+from splitbrain.bench.runtimes.crash import origin_of, origin_of_exit
+from splitbrain.reports.model.origin import Origin
 
 PYTHON = 'Traceback (most recent call last):\n  File "/app/kv.py", line {}, in load\n    assert ok\nAssertionError\n'
 GO = "panic: runtime error: index out of range [{}]\n\ngoroutine 7 [running]:\nmain.load()\n\t/app/kv.go:{} +0x1d\n"

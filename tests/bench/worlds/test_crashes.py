@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.nemesis.injection.injector import FaultInjector
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="programs are run on Linux only")
 
@@ -59,7 +59,7 @@ def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
 def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(LeverInjector, "excuse", lambda self, name: "files.full")
+    monkeypatch.setattr(FaultInjector, "excuse", lambda self, name: "files.full")
     result = ran(tmp_path)
     assert result.record.grade == "valid", result.record.sentence
     (crash,) = result.record.crashes

@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain import Fault, Test, run, service
 from splitbrain.bench.run import Progress
-from splitbrain.bench.worlds.processes.workspace import RECORD
+from splitbrain.bench.runtimes.processes.workspace import RECORD
 from splitbrain.errors import RunDirectoryError, WorldError
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary

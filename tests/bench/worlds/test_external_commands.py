@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.databases.commands import commands_of
+from splitbrain.bench.runtimes.adapters.commands import commands_of
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.processes.server_processes import Processes
-from splitbrain.bench.worlds.processes.workspace import state
+from splitbrain.bench.runtimes.processes.server_processes import Processes
+from splitbrain.bench.runtimes.processes.workspace import state
 
 
 @pytest.mark.skipif(not Path("/proc").is_dir() or shutil.which("env") is None, reason="needs Linux's /proc, and env")

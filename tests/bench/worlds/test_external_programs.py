@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from splitbrain import ContractError, Database, Program, UsageError
-from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.systems.database import programs_of
 
 

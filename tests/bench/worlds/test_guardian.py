@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.running.containers.snapshot import Snapshot
-from splitbrain.bench.worlds.running.guardian import Guardian
-from splitbrain.bench.worlds.running.ledger import Ledger, LedgerStep
+from splitbrain.bench.runtimes.live_cluster.cleanup_process import Guardian
+from splitbrain.bench.runtimes.live_cluster.containers.snapshot import Snapshot
+from splitbrain.bench.runtimes.live_cluster.undo_log import UndoableCommand, UndoLog
 from splitbrain.systems.cluster import Address, Placement, RunningCluster
 from splitbrain.systems.running.engine import SHELL
 
 
 @pytest.fixture
-def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ledger]:
+def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[UndoLog]:
     """The ledger of a cluster whose engine does not answer."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
@@ -27,19 +27,19 @@ def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ledger]:
         placements={"a": Placement(engine="false", identity="x", id="a", name="a")},
         recovery_time=1,
     )
-    made = Ledger("run")
+    made = UndoLog("run")
     with made.created(cluster, "run", Snapshot()):
         yield made
 
 
-def step(command: str, undo: str, *, silences: bool = False) -> LedgerStep:
-    return LedgerStep(
+def step(command: str, undo: str, *, silences: bool = False) -> UndoableCommand:
+    return UndoableCommand(
         name="f", node="a", command=(*SHELL, command), undo=(*SHELL, undo), directory=".", silences=silences
     )
 
 
 @pytest.mark.parametrize("silences", [False, True])
-def test_the_undo_of_a_command_that_failed_stays_until_it_succeeds(ledger: Ledger, silences: bool) -> None:
+def test_the_undo_of_a_command_that_failed_stays_until_it_succeeds(ledger: UndoLog, silences: bool) -> None:
     guardian, steps = Guardian(ledger, {}), [step("exit 255", "test -e connected", silences=silences)]
     assert guardian.begin(steps).problems
     for is_connected in (False, True):
@@ -50,7 +50,7 @@ def test_the_undo_of_a_command_that_failed_stays_until_it_succeeds(ledger: Ledge
         assert ledger.steps() == ([] if is_connected else steps)
 
 
-def test_nothing_is_undone_while_the_command_of_another_guardian_runs(ledger: Ledger) -> None:
+def test_nothing_is_undone_while_the_command_of_another_guardian_runs(ledger: UndoLog) -> None:
     os.mkfifo("gate")
     slow = step("cat gate", "touch undone")
     with ThreadPoolExecutor() as pool:

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.backlog import Backlog
-from splitbrain.bench.worlds.processes.networks.network import missing, network_of
-from splitbrain.bench.worlds.processes.networks.round_trips import RoundTrips
-from splitbrain.bench.worlds.processes.networks.segment import Segment
-from splitbrain.bench.worlds.processes.networks.valve import PACED, Valve
+from splitbrain.bench.runtimes.processes.networks.backlog import Backlog
+from splitbrain.bench.runtimes.processes.networks.network import missing, network_of
+from splitbrain.bench.runtimes.processes.networks.round_trips import RoundTrips
+from splitbrain.bench.runtimes.processes.networks.segment import Segment
+from splitbrain.bench.runtimes.processes.networks.valve import PACED, Valve
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.proxy_probe import proxy_obstacle
-from splitbrain.bench.worlds.processes.shims.interceptor import Interceptor
-from splitbrain.bench.worlds.processes.shims.power import Outage, written_through
+from splitbrain.bench.runtimes.processes.networks.proxy_probe import proxy_obstacle
+from splitbrain.bench.runtimes.processes.shims.interceptor import Interceptor
+from splitbrain.bench.runtimes.processes.shims.power import Outage, written_through
 
 WRITER = """
 import os, sys

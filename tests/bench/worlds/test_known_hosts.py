@@ -10,7 +10,7 @@ from sshd import SSHD
 
 from splitbrain import UsageError
 from splitbrain.bench.definition.hosts import Remote, parse_host
-from splitbrain.bench.worlds.ssh.ssh import connect
+from splitbrain.bench.runtimes.ssh.ssh import connect
 
 pytestmark = [
     pytest.mark.slow,

@@ -36,10 +36,10 @@ from docker_engine import (
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.worlds.running.containers.helper_image import helper_image
-from splitbrain.bench.worlds.running.ledger import abandoned
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runtimes.live_cluster.containers.helper_image import helper_image
+from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
+from splitbrain.bench.storage.run_directory import read_record
 from splitbrain.systems.running.description import cluster_of
 from splitbrain.systems.running.engine import Engine
 from splitbrain.systems.running.kill_risks import risks_of

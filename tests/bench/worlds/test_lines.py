@@ -9,8 +9,8 @@ from threading import Thread
 import pytest
 
 from splitbrain import Database, Site
-from splitbrain.bench.worlds.processes.clients.line import LineReader
-from splitbrain.bench.worlds.processes.clients.worker import Adapter, GiveUp, dial, serve
+from splitbrain.bench.runtimes.processes.clients.pipe import LineReader
+from splitbrain.bench.runtimes.processes.clients.worker import Adapter, GiveUp, dial, serve
 
 
 def test_messages_of_any_size_come_whole_and_in_order() -> None:
@@ -60,7 +60,7 @@ def test_an_order_that_comes_together_with_its_recall_is_not_sent() -> None:
 
 def test_the_process_of_an_adapter_loads_no_checker_nemesis_or_report() -> None:
     """Each run and each trial starts that process, and under the tracer a module costs a dozen stops."""
-    program = "import sys, splitbrain.bench.worlds.databases.adapter_calls; print(*sys.modules)"
+    program = "import sys, splitbrain.bench.runtimes.adapters.adapter_calls; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert "splitbrain.bench.worlds.processes.clients.worker" in loaded
+    assert "splitbrain.bench.runtimes.processes.clients.worker" in loaded
     assert {"splitbrain.checkers", "splitbrain.nemesis", "splitbrain.reports"}.isdisjoint(loaded)

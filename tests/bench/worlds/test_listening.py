@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.worlds.databases.listening import instead_of, listening, reaches
+from splitbrain.bench.runtimes.adapters.listening import instead_of, listening, reaches
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")

@@ -3,7 +3,7 @@
 import pytest
 from scripted import MODEL, MS
 
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.system import Deployment

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.local.frames import Command, Disturb, Failed, Freeze, Said, State, Thaw
-from splitbrain.bench.worlds.processes.networks.channel import LONGEST, Channel, ClosedError, GarbledError
+from splitbrain.bench.runtimes.local.frames import Command, Disturb, Failed, Freeze, Said, State, Thaw
+from splitbrain.bench.runtimes.processes.networks.channel import LONGEST, Channel, ClosedError, GarbledError
 from splitbrain.nemesis.fault import Fault, Trigger
 
 

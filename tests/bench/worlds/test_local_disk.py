@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.bench.worlds.local.disk import FileDisk, read, save
+from splitbrain.bench.runtimes.local.disk import FileDisk, read, save
 from splitbrain.systems.storage import Disk
 
 KEYS = st.sampled_from("abc")

@@ -10,43 +10,43 @@ from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.actions import Undo
-from splitbrain.bench.worlds.local.world import LocalWorld
+from splitbrain.bench.runtimes.actions import Undo
+from splitbrain.bench.runtimes.local.runtime import LocalRuntime
 from splitbrain.errors import UsageError
 
 
 @pytest.fixture(scope="module")
-def world() -> Iterator[LocalWorld]:
-    with LocalWorld(example(), deploy(2, None), system.fault_model) as opened:
+def world() -> Iterator[LocalRuntime]:
+    with LocalRuntime(example(), deploy(2, None), system.fault_model) as opened:
         yield opened
 
 
 @pytest.fixture
-def driver(world: LocalWorld) -> Iterator[Driver]:
+def driver(world: LocalRuntime) -> Iterator[Driver]:
     yield Driver(world)
     world._injector.heal()
 
 
-def see(world: LocalWorld, server: str, wanted: str) -> None:
+def see(world: LocalRuntime, server: str, wanted: str) -> None:
     """Wait until the process is in one of these states."""
     path = Path(f"/proc/{world.pids()[server]}/stat")
     while path.read_text().rpartition(")")[2].split()[0] not in wanted:
         os.sched_yield()
 
 
-def kill_and_start(world: LocalWorld, driver: Driver, server: str) -> None:
+def kill_and_start(world: LocalRuntime, driver: Driver, server: str) -> None:
     killed = driver.begin("kill", server)
     world.perform(Undo(killed.fault.unit))
     while not world._coordinator.complete:
         driver.reports += world.advance(None)
 
 
-def may_open(world: LocalWorld, server: str) -> int:
+def may_open(world: LocalRuntime, server: str) -> int:
     return resource.prlimit(world.pids()[server], resource.RLIMIT_NOFILE)[0]
 
 
 @pytest.mark.slow
-def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalWorld, driver: Driver) -> None:
+def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalRuntime, driver: Driver) -> None:
     unit = driver.begin("cpu.slow", "s1", rate=0.6)
     assert unit.nodes == ("s1",)
     for _ in range(2):
@@ -63,7 +63,7 @@ def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalWorl
 
 @pytest.mark.slow
 def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_back(
-    world: LocalWorld, driver: Driver
+    world: LocalRuntime, driver: Driver
 ) -> None:
     slow = driver.begin("cpu.slow", "s1", rate=0.5)
     paused = driver.begin("pause", "s1")
@@ -85,7 +85,7 @@ def test_a_server_is_not_made_slow_twice(driver: Driver) -> None:
     assert driver.begin("cpu.slow", "all", rate=0.1).nodes == ("s2",)
 
 
-def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalWorld, driver: Driver) -> None:
+def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalRuntime, driver: Driver) -> None:
     before = may_open(world, "s1")
     unit = driver.begin("files.limit", "s1")
     assert may_open(world, "s1") < 100 < before
@@ -95,7 +95,7 @@ def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalWorld, drive
 
 
 @pytest.mark.slow
-def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: LocalWorld, driver: Driver) -> None:
+def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: LocalRuntime, driver: Driver) -> None:
     driver.begin("files.limit", "s1")
     driver.notes("s2")
     kill_and_start(world, driver, "s2")

@@ -17,9 +17,9 @@ from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.processes.networks import network
-from splitbrain.bench.worlds.processes.networks.network import (
+from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.processes.networks import network
+from splitbrain.bench.runtimes.processes.networks.network import (
     KINDS,
     SWITCHED,
     WAYS,
@@ -29,7 +29,7 @@ from splitbrain.bench.worlds.processes.networks.network import (
     missing,
     network_of,
 )
-from splitbrain.bench.worlds.processes.workspace import start_of
+from splitbrain.bench.runtimes.processes.workspace import start_of
 from splitbrain.errors import UsageError, WorldError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
@@ -256,13 +256,13 @@ def test_a_network_leaves_nothing_behind(
     if reason := missing(name):
         pytest.skip(reason)
     test = example(network=name)
-    with LocalWorld(test, deploy(2, None), system.fault_model):
+    with LocalRuntime(test, deploy(2, None), system.fault_model):
         pass  # so that whatever is opened once has been
     links, descriptors = interfaces(), sorted(os.listdir("/proc/self/fd"))
     pids: list[int] = []
     spaces: set[str] = set()
     for _ in range(CYCLES):
-        with LocalWorld(test, deploy(2, None), system.fault_model) as opened:
+        with LocalRuntime(test, deploy(2, None), system.fault_model) as opened:
             mine = {int(line.split()[0]) for record in root.glob("*/owned") for line in record.read_text().splitlines()}
             mine.discard(os.getpid())
             assert len(mine) == 3, "two servers and what is between them"
@@ -312,7 +312,7 @@ def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.Mo
     with pytest.raises(UsageError, match=r"no-such-tool not found .*: install iproute2, util-linux; or use --network"):
         network_of("namespaces", ["a"], lambda _: None)
     with pytest.raises(UsageError, match=f"or use --network {best()}$"):
-        LocalWorld(example(network="namespaces"), deploy(2, None), system.fault_model)
+        LocalRuntime(example(network="namespaces"), deploy(2, None), system.fault_model)
     assert list(root.iterdir()) == []
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.processes.workspace import RECORD, Removed, Workspace, clean, start_of
+from splitbrain.bench.runtimes.processes.workspace import RECORD, Removed, Workspace, clean, start_of
 from splitbrain.systems import temporary
 
 SLEEPER = [sys.executable, "-c", "import sys; sys.stdin.read()"]

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.packets import DAMAGEABLE, LONGEST, Way
-from splitbrain.bench.worlds.processes.networks.pcap import Capture
+from splitbrain.bench.runtimes.processes.networks.packets import DAMAGEABLE, LONGEST, Way
+from splitbrain.bench.runtimes.processes.networks.pcap import Capture
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND

@@ -13,13 +13,13 @@ from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.processes import workspace as owned
-from splitbrain.bench.worlds.processes.networks.network import missing
-from splitbrain.bench.worlds.processes.workspace import start_of
+from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.processes import workspace as owned
+from splitbrain.bench.runtimes.processes.networks.network import missing
+from splitbrain.bench.runtimes.processes.workspace import start_of
 from splitbrain.errors import ContractError
 from splitbrain.histories.store import load
-from splitbrain.reports.record import NO_PROMISE
+from splitbrain.reports.model.record import NO_PROMISE
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary
 
@@ -36,8 +36,8 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return temporary.root()
 
 
-def world() -> LocalWorld:
-    return LocalWorld(example(), deploy(2, None), system.fault_model)
+def world() -> LocalRuntime:
+    return LocalRuntime(example(), deploy(2, None), system.fault_model)
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.worlds.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
+    monkeypatch.setattr("splitbrain.bench.runtimes.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
     with world() as opened:
         driver = Driver(opened)
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
@@ -78,14 +78,14 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
     test = example(system="no_such_module:system")
     with (
         pytest.raises(ContractError, match="no module no_such_module"),
-        LocalWorld(test, deploy(2, None), system.fault_model),
+        LocalRuntime(test, deploy(2, None), system.fault_model),
     ):
         pass
 
 
 @pytest.mark.slow
 def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.worlds.local.node.LONGEST", 1000)
+    monkeypatch.setattr("splitbrain.bench.runtimes.local.node.LONGEST", 1000)
     with world() as opened:
         driver = Driver(opened)
         driver.ask("note", "s1", "x" * 1000)

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.bridge import dropped
-from splitbrain.bench.worlds.processes.networks.link import AGAIN, Link
-from splitbrain.bench.worlds.processes.networks.nft import counters
+from splitbrain.bench.runtimes.processes.networks.bridge import dropped
+from splitbrain.bench.runtimes.processes.networks.link import AGAIN, Link
+from splitbrain.bench.runtimes.processes.networks.nft import counters
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND

@@ -10,7 +10,14 @@ from contextlib import asynccontextmanager, suppress
 import msgspec
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.wires import LONGEST, LOOPBACK, Incoming, Outgoing, new_socket, proof_of
+from splitbrain.bench.runtimes.processes.networks.framing import (
+    LONGEST,
+    LOOPBACK,
+    Incoming,
+    Outgoing,
+    new_socket,
+    proof_of,
+)
 
 SECRET = secrets.token_bytes(32)
 Heard = asyncio.Queue[tuple[str, bytes]]
@@ -133,7 +140,7 @@ def test_a_hello_cannot_be_used_for_other_names() -> None:
 
 
 def test_who_brings_no_challenge_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.worlds.processes.networks.wires.CHALLENGED", 0.05)
+    monkeypatch.setattr("splitbrain.bench.runtimes.processes.networks.framing.CHALLENGED", 0.05)
 
     async def test() -> None:
         loop = asyncio.get_running_loop()

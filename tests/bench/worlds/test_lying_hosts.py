@@ -15,10 +15,10 @@ import pytest
 from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.catalogue import system as system_called
-from splitbrain.bench.worlds.local.machines import ThisMachine
-from splitbrain.bench.worlds.local.memory import memory_excerpt, reader_of
-from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.processes.networks.channel import End
+from splitbrain.bench.runtimes.local.machines import ThisMachine
+from splitbrain.bench.runtimes.local.memory import memory_excerpt, reader_of
+from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.processes.networks.channel import End
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel
@@ -65,9 +65,9 @@ class Liar:
         pass
 
 
-def world(model: FaultModel, machines: type[ThisMachine]) -> LocalWorld:
+def world(model: FaultModel, machines: type[ThisMachine]) -> LocalRuntime:
     test = example()
-    return LocalWorld(
+    return LocalRuntime(
         test, deploy(2, None), model, machines=lambda servers, others: machines((*servers, *others), test, None, None)
     )
 

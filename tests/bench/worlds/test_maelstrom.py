@@ -10,11 +10,11 @@ import pytest
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.worlds.maelstrom.node import parsed
-from splitbrain.bench.worlds.maelstrom.operations import RequestedOperation, operations_of, reply_of
-from splitbrain.bench.worlds.maelstrom.requests import answer, request
-from splitbrain.bench.worlds.maelstrom.services import services
-from splitbrain.bench.worlds.maelstrom.topology import TOPOLOGIES
+from splitbrain.bench.runtimes.maelstrom.node import parsed
+from splitbrain.bench.runtimes.maelstrom.operations import RequestedOperation, operations_of, reply_of
+from splitbrain.bench.runtimes.maelstrom.requests import answer, request
+from splitbrain.bench.runtimes.maelstrom.services import services
+from splitbrain.bench.runtimes.maelstrom.topology import TOPOLOGIES
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value

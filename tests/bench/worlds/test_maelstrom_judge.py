@@ -13,16 +13,16 @@ from traces import selected, trace_of
 
 from splitbrain.bench.definition.generators import DONE, Context, Generator, Request, Update, Wait
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.driving.preparation import plan_of, resolve
 from splitbrain.bench.run import RunResult, run
+from splitbrain.bench.runner.preparation import plan_of, resolve
+from splitbrain.bench.runtimes.crash import cause_of
+from splitbrain.bench.runtimes.maelstrom.clients import clients_of
+from splitbrain.bench.runtimes.maelstrom.command import command_of, folders_of
+from splitbrain.bench.runtimes.maelstrom.propagation import Everywhere
+from splitbrain.bench.runtimes.maelstrom.requests import answer, request
+from splitbrain.bench.runtimes.maelstrom.services import NAMES, services
+from splitbrain.bench.runtimes.maelstrom.unresponsive_nodes import Silence
 from splitbrain.bench.workloads.consumers import CaughtUp, Consumers
-from splitbrain.bench.worlds.crash import cause_of
-from splitbrain.bench.worlds.maelstrom.clients import clients_of
-from splitbrain.bench.worlds.maelstrom.command import command_of, folders_of
-from splitbrain.bench.worlds.maelstrom.propagation import Everywhere
-from splitbrain.bench.worlds.maelstrom.requests import answer, request
-from splitbrain.bench.worlds.maelstrom.services import NAMES, services
-from splitbrain.bench.worlds.maelstrom.silence import Silence
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion, Invocation

@@ -20,12 +20,12 @@ from traces import trace_of
 import splitbrain
 from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.directories.directory import read_record, read_results
 from splitbrain.bench.run import RunResult
-from splitbrain.bench.shrinking.emit import emitted
-from splitbrain.bench.worlds.tracer import simulation
+from splitbrain.bench.runtimes.tracer import simulation
+from splitbrain.bench.shrinking.regression_test import emitted
+from splitbrain.bench.storage.run_directory import read_record, read_results
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.reports.record import EXACT_REPLAY
+from splitbrain.reports.model.record import EXACT_REPLAY
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer

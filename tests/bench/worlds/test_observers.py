@@ -3,8 +3,8 @@
 import pytest
 
 from splitbrain import Invocation
-from splitbrain.bench.worlds.running.observers import SILENT, SLOW, WINDOW, Observers, Symptom
-from splitbrain.bench.worlds.running.strain import Strain, beyond_doubt
+from splitbrain.bench.runtimes.live_cluster.host_load import Strain, beyond_doubt
+from splitbrain.bench.runtimes.live_cluster.observers import SILENT, SLOW, WINDOW, Observers, Symptom
 from splitbrain.histories.operation import Outcome
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.external.cluster_client import Status

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.processes.throttling import FileLimit, Slow, tree
-from splitbrain.bench.worlds.processes.workspace import start_of
+from splitbrain.bench.runtimes.processes.throttling import FileLimit, Slow, tree
+from splitbrain.bench.runtimes.processes.workspace import start_of
 
 pytestmark = pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="Linux only")
 

@@ -17,13 +17,13 @@ from random import Random
 import pytest
 from traced import needs_tracer, require
 
-from splitbrain.bench.worlds.tracer.changes import Naming
-from splitbrain.bench.worlds.tracer.disk import REMOVED, WRITE_BACK
-from splitbrain.bench.worlds.tracer.losses import COMMIT
-from splitbrain.bench.worlds.tracer.power_cut import cut_power
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
-from splitbrain.bench.worlds.tracer.survivors import Survivors, Unsynced
-from splitbrain.bench.worlds.tracer.tracer import Tracer
+from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.disk import REMOVED, WRITE_BACK
+from splitbrain.bench.runtimes.tracer.losses import COMMIT
+from splitbrain.bench.runtimes.tracer.power_cut import cut_power
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.surviving_writes import Survivors, Unsynced
+from splitbrain.bench.runtimes.tracer.tracer import Tracer
 from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer

@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from splitbrain.bench.worlds.processes.recorder import lines_of
+from splitbrain.bench.runtimes.processes.recorder import lines_of
 from splitbrain.support.units import MILLISECOND, SECOND
 
 BEGAN = datetime(2026, 3, 4, 5, 6, 7, tzinfo=UTC).timestamp()

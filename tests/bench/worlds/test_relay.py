@@ -18,10 +18,10 @@ import pytest
 from traced import needs_namespaces, needs_tracer
 
 from splitbrain import Fault
-from splitbrain.bench.worlds.tracer.capture import PacketCapture
-from splitbrain.bench.worlds.tracer.machine import Machine
-from splitbrain.bench.worlds.tracer.relay import Relay
-from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.bench.runtimes.tracer.capture import PacketCapture
+from splitbrain.bench.runtimes.tracer.machine import Machine
+from splitbrain.bench.runtimes.tracer.relay import Relay
+from splitbrain.bench.runtimes.tracer.simulation import Simulation
 from splitbrain.nemesis.family import Family
 from splitbrain.support.units import MILLISECOND, SECOND
 

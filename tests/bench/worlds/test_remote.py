@@ -17,12 +17,12 @@ from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import Progress, run
-from splitbrain.bench.worlds.actions import Lost, Undo
-from splitbrain.bench.worlds.kind import Setting
-from splitbrain.bench.worlds.local.kind import KIND
-from splitbrain.bench.worlds.local.on_hosts import Hosts
-from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.ssh import agent_connection
+from splitbrain.bench.runtimes.actions import HostLost, Undo
+from splitbrain.bench.runtimes.kind import RuntimeConfig
+from splitbrain.bench.runtimes.local.kind import KIND
+from splitbrain.bench.runtimes.local.remote_machines import Hosts
+from splitbrain.bench.runtimes.local.runtime import LocalRuntime
+from splitbrain.bench.runtimes.ssh import agent_connection
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -120,11 +120,11 @@ def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) 
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 2))
     directories, threads = left(), threading.active_count()
-    with KIND.open(Setting(test, system, deploy(2, None))):
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))):
         pass  # so that whatever is opened once has been
     descriptors = sorted(os.listdir("/proc/self/fd"))
     for _ in range(CYCLES):
-        with KIND.open(Setting(test, system, deploy(2, None), tmp_path)) as world:
+        with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
             driver = Driver(world)
             assert driver.told("look", "s2") == "0:"
             driver.begin("partition", "s1", shape="isolate")
@@ -138,7 +138,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: s
 @pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", remote=sshd.reached(made, 2))
-    with KIND.open(Setting(test, system, deploy(2, None), tmp_path)) as world:
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None), tmp_path)) as world:
         driver = Driver(world)
         assert driver.told("look", "s2") == "0:"
         (victim,) = (pid for pid in made.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes())
@@ -153,7 +153,7 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
 @pytest.mark.slow
 def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1))
-    with KIND.open(Setting(test, system, deploy(2, None))) as world:
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         driver = Driver(world)
         assert (driver.notes("s1"), driver.notes("s2")) == ((0, ""), (0, ""))
         assert driver.told("pass", "s1", "s2") == "passed by s1"
@@ -175,7 +175,7 @@ def test_a_host_that_cannot_be_used_is_an_error_of_one_line(
 ) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1, **changes))
     with pytest.raises(UsageError, match=reason) as raised:
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
     assert "\n" not in str(raised.value)
 
 
@@ -187,9 +187,9 @@ def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Ho
     wrong.write_text(f"{one} {keys[other]}\n")
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong)))
     with pytest.raises(UsageError, match=f"{one}: its host key does not match {wrong}"):
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong), check=False))
-    with KIND.open(Setting(test, system, deploy(2, None))) as world:
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
         assert Driver(world).told("look", "s2") == "0:"
 
 
@@ -200,7 +200,7 @@ def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Host
     bare.chmod(0o755)
     test = example(world="remote", remote=sshd.reached(made, 1, python=str(bare)))
     with pytest.raises(UsageError, match=r"is missing msgspec: on that host, run .* -m pip install msgspec"):
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
@@ -212,7 +212,7 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
     with pytest.raises(
         UsageError, match=r"instead of an agent message: .*: the user's shell startup files must print nothing"
     ):
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
@@ -228,7 +228,7 @@ def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, mon
         monkeypatch.setattr(agent_connection, "ANSWER", 0.5)
         test = example(world="remote", remote=sshd.reached(single))
         with pytest.raises(UsageError, match="no response"):
-            KIND.open(Setting(test, system, deploy(2, None)))
+            KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
@@ -237,14 +237,14 @@ def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_al
     dead = f"{made.hosts[0].host}:2"
     test = example(world="remote", remote=replace(remote, hosts=(remote.hosts[0], dead)))
     with pytest.raises(UsageError, match=f"{dead}: cannot be reached: Connection refused"):
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
     with pytest.raises(UsageError, match="it has several servers: remove --network nftables"):
-        KIND.open(Setting(test, system, deploy(2, None)))
+        KIND.open(RuntimeConfig(test, system, deploy(2, None)))
 
 
 @pytest.fixture
@@ -264,8 +264,8 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
 ) -> None:
     monkeypatch.setattr(agent_connection, "BEAT", 0.1)
     test = example(world="remote", remote=sshd.reached(dying))
-    with KIND.open(Setting(test, system, deploy(2, None))) as world:
-        assert isinstance(world, LocalWorld)
+    with KIND.open(RuntimeConfig(test, system, deploy(2, None))) as world:
+        assert isinstance(world, LocalRuntime)
         assert isinstance(world._machines, Hosts)
         driver = Driver(world)
         assert driver.told("look", "s2") == "0:"
@@ -276,8 +276,8 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
         else:
             dying.hosts[1].die()
         driver.world.perform(Undo(unit.fault.unit))
-        report = driver.until(lambda report: isinstance(report, Lost))
-        assert isinstance(report, Lost)
+        report = driver.until(lambda report: isinstance(report, HostLost))
+        assert isinstance(report, HostLost)
         assert report.server == "s2"
         assert dying.hosts[1].host in report.reason
         assert driver.notes("s1")[0] == 0

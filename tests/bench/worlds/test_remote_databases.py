@@ -12,8 +12,8 @@ from compose_project import until
 from splitbrain import Fault, Test, Trigger, UsageError, run
 from splitbrain.bench.definition.hosts import Remote, parse_host
 from splitbrain.bench.run import Progress
-from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.bench.worlds.ssh.ssh import connect
+from splitbrain.bench.runtimes.adapters.programs import find
+from splitbrain.bench.runtimes.ssh.ssh import connect
 from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd.server import Etcd
 
@@ -32,7 +32,7 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
     except UsageError as error:
         pytest.skip(str(error))
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr("splitbrain.bench.worlds.ssh.agent_connection.PLACE", f"{tmp_path}/agent-")
+    monkeypatch.setattr("splitbrain.bench.runtimes.ssh.agent_connection.PLACE", f"{tmp_path}/agent-")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with sshd.hosts(tmp_path, 3) as started:
         (tmp_path / ".ssh").mkdir()

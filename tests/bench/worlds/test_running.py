@@ -15,10 +15,10 @@ from compose_project import Project, project, until
 
 from splitbrain import Invocation, UsageError, load
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.directories.directory import read_record, read_recorded
-from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.bench.worlds.running.ledger import abandoned
-from splitbrain.reports.record import RunRecord
+from splitbrain.bench.runtimes.adapters.programs import find
+from splitbrain.bench.runtimes.live_cluster.undo_log import abandoned
+from splitbrain.bench.storage.run_directory import read_record, read_recorded
+from splitbrain.reports.model.record import RunRecord
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.etcd.connection import Gateway
 from splitbrain.systems.external.etcd.server import Etcd

@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
-from splitbrain.bench.worlds.tracer.changes import Overwrite
-from splitbrain.bench.worlds.tracer.sectors import SECTOR, pieces_of, some_of
+from splitbrain.bench.runtimes.tracer.changes import Overwrite
+from splitbrain.bench.runtimes.tracer.sectors import SECTOR, pieces_of, some_of
 from splitbrain.systems.file_log import Write
 
 Call = tuple[int, bytes]

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain import ContractError, Database, Invocation, Refused, Site, Unknown
-from splitbrain.bench.worlds.actions import Completed
-from splitbrain.bench.worlds.processes.clients import session as sessions
-from splitbrain.bench.worlds.processes.clients.session import Session
+from splitbrain.bench.runtimes.actions import Completed
+from splitbrain.bench.runtimes.processes.clients import session as sessions
+from splitbrain.bench.runtimes.processes.clients.session import Session
 
 SITE = Site("n1", {"n1": "127.0.0.1", "n2": "127.0.0.2"}, Path(), {}, {}, lambda *_: None, 1.0)
 

@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.bench.worlds.processes.shims import ClockShim, DiskShim, Snapshot, objection, together
-from splitbrain.bench.worlds.processes.shims.library import library, missing
+from splitbrain.bench.runtimes.adapters.programs import find
+from splitbrain.bench.runtimes.processes.shims import ClockShim, DiskShim, Snapshot, objection, together
+from splitbrain.bench.runtimes.processes.shims.library import library, missing
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import programs_of
 

@@ -10,9 +10,9 @@ from traced import needs_tracer
 
 from splitbrain import Fault, RunResult, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.failure import cause
+from splitbrain.bench.shrinking.pinned_test import chosen
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.reports.model.failure import cause
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]

@@ -12,7 +12,7 @@ from time import monotonic
 import pytest
 from scripted import MODEL, MS, World
 
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.system import Deployment

@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain import Fault, RunResult, Test, Trigger, run
-from splitbrain.bench.directories.directory import read_plan
 from splitbrain.bench.run import Recording
-from splitbrain.bench.worlds.tracer.changes import Naming
-from splitbrain.bench.worlds.tracer.disk import TracedDisk
-from splitbrain.bench.worlds.tracer.file_calls import FileCalls
-from splitbrain.bench.worlds.tracer.machine import Machine
-from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.disk import TracedDisk
+from splitbrain.bench.runtimes.tracer.file_calls import FileCalls
+from splitbrain.bench.runtimes.tracer.machine import Machine
+from splitbrain.bench.runtimes.tracer.simulation import Simulation
+from splitbrain.bench.storage.run_directory import read_plan
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 

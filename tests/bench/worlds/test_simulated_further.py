@@ -5,7 +5,7 @@ from random import Random
 
 from scripted import MODEL, MS, World, fault, trigger, words
 
-from splitbrain.bench.worlds.actions import Arm, Heal, Injected, Undo, Undone
+from splitbrain.bench.runtimes.actions import Arm, Heal, Injected, Undo, Undone
 from splitbrain.histories.operation import Value
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel, Tolerance

@@ -12,7 +12,7 @@ from collections.abc import Callable
 import pytest
 from scripted import MODEL
 
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import ClientNode, Context, Node
 from splitbrain.systems.system import Deployment

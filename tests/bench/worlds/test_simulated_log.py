@@ -8,9 +8,9 @@ import seeded
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.worlds.simulated import log
+from splitbrain.bench.runtimes.simulated import log
 
-MOST = "splitbrain.bench.worlds.simulated.world.MOST"
+MOST = "splitbrain.bench.runtimes.simulated.runtime.MOST"
 RAFT = Test(system="raft", seed=3, operations=200)
 
 

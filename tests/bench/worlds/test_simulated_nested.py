@@ -2,8 +2,8 @@
 
 from scripted import MODEL, MS
 
-from splitbrain.bench.worlds.actions import Inject, Undo
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.actions import Inject, Undo
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.system import Deployment

@@ -4,8 +4,8 @@ from typing import Any
 
 from scripted import World, fault, trigger, words
 
-from splitbrain.bench.worlds.actions import Arm, Heal, Injected, Undo
-from splitbrain.bench.worlds.nodes.links import NetworkProfile, chance, log_uniform
+from splitbrain.bench.runtimes.actions import Arm, Heal, Injected, Undo
+from splitbrain.bench.runtimes.nodes.links import NetworkProfile, chance, log_uniform
 
 WIDE = NetworkProfile()
 

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 
 from scripted import MS, Do, Said, Scripted, World, fault, words
 
-from splitbrain.bench.worlds.actions import Completed, Discard, Heal, Healed, Injected, InvariantBroken, Undo, Undone
+from splitbrain.bench.runtimes.actions import Completed, Discard, Heal, Healed, Injected, InvariantBroken, Undo, Undone
 from splitbrain.nemesis.fault import Unit
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import Broken

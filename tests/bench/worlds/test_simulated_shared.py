@@ -14,7 +14,7 @@ import pytest
 from scripted import MODEL, MS
 from seed_search import passing
 
-from splitbrain.bench.worlds.simulated import Simulation, world
+from splitbrain.bench.runtimes.simulated import Simulation, runtime
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import ClientNode, Context, Node
 from splitbrain.systems.system import Deployment
@@ -170,5 +170,5 @@ def test_what_is_only_read_may_lie_anywhere() -> None:
 
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
 def test_bundled_systems_which_are_not_looked_into_share_nothing(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(world, "_OURS", "nobody")
+    monkeypatch.setattr(runtime, "_OURS", "nobody")
     assert passing(name, operations=40)

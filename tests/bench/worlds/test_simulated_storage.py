@@ -3,8 +3,8 @@
 import pytest
 from scripted import MS, World, fault, trigger, words
 
-from splitbrain.bench.worlds.actions import Arm, Completed, Undo
-from splitbrain.bench.worlds.simulated import NetworkProfile
+from splitbrain.bench.runtimes.actions import Arm, Completed, Undo
+from splitbrain.bench.runtimes.simulated import NetworkProfile
 
 
 def test_what_a_syncing_handler_sends_leaves_when_its_sync_is_done() -> None:

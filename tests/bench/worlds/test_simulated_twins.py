@@ -8,8 +8,8 @@ from scripted import Said, Scripted, World, fault, trigger
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.worlds.actions import Arm
-from splitbrain.bench.worlds.simulated.loop import NATIVE, Loop
+from splitbrain.bench.runtimes.actions import Arm
+from splitbrain.bench.runtimes.simulated.loop import NATIVE, Loop
 from splitbrain.nemesis.fault import Effect
 
 

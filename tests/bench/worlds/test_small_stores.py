@@ -11,16 +11,16 @@ from lagging_store import Replicas
 from traced import Host, needs_tracer
 
 from splitbrain import Aim, Fault, Outline, Plan, Test, UsageError, run
-from splitbrain.bench.aiming.scheduler import Scheduler, kinds_of
-from splitbrain.bench.aiming.site_table import SiteTable
-from splitbrain.bench.aiming.walks import walking
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
-from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
-from splitbrain.bench.worlds.databases.server import Server
+from splitbrain.bench.runtimes.adapters.localhost_ports import localhost_ports
+from splitbrain.bench.runtimes.adapters.server import Server
+from splitbrain.bench.search.churn.planning import walking
+from splitbrain.bench.search.coverage_table import CoverageTable
+from splitbrain.bench.search.scheduler import Scheduler, kinds_of
+from splitbrain.bench.shrinking.pinned_test import chosen
 from splitbrain.checkers.data_types.durability import MISSING
-from splitbrain.reports.violation import Violation
+from splitbrain.reports.model.violation import Violation
 from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer
@@ -122,7 +122,7 @@ def test_a_majority_that_serves_nobody_is_named(name, servers):
 def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
     test = Test(system="lagging_store:grouped", seed=1)
     assert "walk" in kinds_of(test)
-    assert Scheduler(test, kinds_of(test), SiteTable()).next_test(0, test).test.plan.aim is not None
+    assert Scheduler(test, kinds_of(test), CoverageTable()).next_test(0, test).test.plan.aim is not None
 
 
 @pytest.mark.slow

@@ -16,14 +16,14 @@ from source_lines import BUILDS, RUN, build, executed, failed_run, trace_of
 from traced import needs_tracer, require
 
 from splitbrain import RunResult, run
-from splitbrain.bench.inquiry import rerun
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.trace.schema import Event, Trace
-from splitbrain.reports.viewer.redaction import redacted
+from splitbrain.bench.diagnosis import rerun
+from splitbrain.reports.events.schema import Event, Trace
+from splitbrain.reports.html.viewer.redaction import redacted
+from splitbrain.reports.model.checked_run import CheckedRun
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
-MODULE = "splitbrain.bench.inquiry.source_lines"
+MODULE = "splitbrain.bench.diagnosis.source_lines"
 C = BUILDS["C"][0]
 GO = BUILDS["Go"][0]
 PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PWD" > replica && chmod +x replica"""
@@ -141,7 +141,7 @@ def test_a_sleeping_rpc_handler_keeps_its_request_and_redaction_removes_both() -
     assert list(copies[0].message.fields) == ["Key", "Value"]
     assert "copy" in markers(trace, copies[0])
 
-    shared = redacted(JudgedRun(result.record, result.history, result.verdicts, None, trace)).trace
+    shared = redacted(CheckedRun(result.record, result.history, result.verdicts, None, trace)).trace
     for secret in ("replica.go", "values.Store", "'Value'", "source lines"):
         assert secret in repr(trace)
         assert secret not in repr(shared)
@@ -153,7 +153,7 @@ def test_source_is_found_for_a_build_in_another_directory() -> None:
 
 
 def test_import_paths_are_resolved_through_go_mod() -> None:
-    from splitbrain.bench.worlds.tracer.lines.project import Project
+    from splitbrain.bench.runtimes.tracer.lines.project import Project
 
     Path("server/raft").mkdir(parents=True)
     Path("server/go.mod").write_text("module example.com/kv\n")
@@ -168,7 +168,7 @@ def test_import_paths_are_resolved_through_go_mod() -> None:
 def test_line_programs_agree_with_pyelftools(version: int) -> None:
     from elftools.elf.elffile import ELFFile
 
-    from splitbrain.bench.worlds.tracer.lines.dwarf import statements
+    from splitbrain.bench.runtimes.tracer.lines.dwarf import statements
 
     require("cc")
     build(f"{C} -gdwarf-{version}", Path.cwd())
@@ -216,7 +216,7 @@ def test_lines_of_a_different_replay_are_discarded(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize(
     "function",
-    ["bench.worlds.tracer.lines.recorder.Recorder._end_slice", "reports.trace.external.builder.with_code"],
+    ["bench.runtimes.tracer.lines.recorder.Recorder._end_slice", "reports.trace.external.builder.with_code"],
 )
 def test_an_error_leaves_the_report(function: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(f"splitbrain.{function}", lambda *_: 1 / 0)
@@ -233,7 +233,7 @@ def test_ctrl_c_leaves_the_report(monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.worlds.tracer.lines.recorder.Recorder._end_slice", interrupted)
+    monkeypatch.setattr("splitbrain.bench.runtimes.tracer.lines.recorder.Recorder._end_slice", interrupted)
     result, trace = failure(C)
     assert result.interrupted
     assert result.record.story.sentences

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain import UsageError
 from splitbrain.bench.definition.hosts import Host, parse_host
-from splitbrain.bench.worlds.ssh.ssh_config import route_to
+from splitbrain.bench.runtimes.ssh.ssh_config import route_to
 
 WRONG, RIGHT = "Host db1\n HostName 127.0.0.9\n", "Host db1\n HostName 127.0.0.2\n"
 OF_MACHINE = f"key_{socket.gethostname()}"

@@ -14,11 +14,11 @@ from typing import NamedTuple
 import pytest
 from traced import PROGRAMS, Host, needs_tracer, require
 
-from splitbrain.nemesis.aiming.stall_sites import Answer, StallPoint
+from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, SuspensionPoint
 from splitbrain.support.units import MILLISECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
-names = pytest.importorskip("splitbrain.bench.worlds.tracer.stalls.names")
+names = pytest.importorskip("splitbrain.bench.runtimes.tracer.suspension.names")
 
 
 class Stalled(NamedTuple):
@@ -31,15 +31,15 @@ class Stalled(NamedTuple):
 
 def stalled(folder: Path, *command: str, chance: float | None = 0.5, longest: int = 3 * MILLISECOND) -> Stalled:
     """Run a program to its end. With the chance None, it gets no breakpoints."""
-    random, stalls, tries = Random(1), list[str](), Counter[StallPoint]()
+    random, stalls, tries = Random(1), list[str](), Counter[SuspensionPoint]()
 
-    def decide(server: str, point: StallPoint, time: int) -> Answer:
+    def decide(server: str, point: SuspensionPoint, time: int) -> SuspensionDecision:
         if random.random() >= (chance or 0):
-            return Answer(rests_until=time + random.randint(1, 10 * longest))
+            return SuspensionDecision(rests_until=time + random.randint(1, 10 * longest))
         stalls.append(point.site)
         tries[point] = tries[point] + 1 if point.symbol else 2  # System calls have few points.
         rest = random.randint(1, longest * 10 ** min(tries[point], 9))
-        return Answer(random.randint(1, longest), time + rest, len(stalls))
+        return SuspensionDecision(random.randint(1, longest), time + rest, len(stalls))
 
     (folder / "log").unlink(missing_ok=True)
     with closing(Host(folder)) as host:
@@ -119,7 +119,7 @@ def test_a_busy_select_gives_way_at_a_counted_turn(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_each_point_is_an_instruction_for_objdump(tmp_path: Path) -> None:
-    from splitbrain.bench.worlds.tracer.stalls.code import Code  # Its libraries are for Linux on x86-64.
+    from splitbrain.bench.runtimes.tracer.suspension.code import Code  # Its libraries are for Linux on x86-64.
 
     require("objdump")
     program = built(tmp_path, "c++ -std=c++17 -pthread -O2 -static -s", PROGRAMS / "threads.cpp")

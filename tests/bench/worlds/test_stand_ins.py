@@ -11,7 +11,7 @@ import splitbrain
 
 HOST = """
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.worlds.databases.stand_ins import without_drivers
+from splitbrain.bench.runtimes.adapters.driver_stubs import without_drivers
 from splitbrain.systems.external.catalogue import DATABASES
 
 for name in DATABASES:

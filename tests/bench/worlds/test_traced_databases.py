@@ -10,14 +10,14 @@ from msgspec.structs import replace as changed
 from traced import needs_tracer
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run
-from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.cli.simulator_hint import simulator_hint
-from splitbrain.bench.driving import replay_command
-from splitbrain.bench.inquiry import rerun
+from splitbrain.bench.diagnosis import rerun
+from splitbrain.bench.runner import replay_command
 from splitbrain.bench.workloads.maelstrom import G_SET
-from splitbrain.reports.record import EXACT_REPLAY
+from splitbrain.reports.model.record import EXACT_REPLAY
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer

@@ -13,12 +13,12 @@ from typing import NamedTuple
 import pytest
 from traced import PROGRAMS, needs_tracer
 
-from splitbrain.bench.worlds.tracer.changes import Naming
-from splitbrain.bench.worlds.tracer.disk import REMOVED
-from splitbrain.bench.worlds.tracer.power_cut import cut_power
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
-from splitbrain.bench.worlds.tracer.survivors import Survivors, Unsynced
-from splitbrain.bench.worlds.tracer.tracer import Slice, Tracer
+from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.disk import REMOVED
+from splitbrain.bench.runtimes.tracer.power_cut import cut_power
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.surviving_writes import Survivors, Unsynced
+from splitbrain.bench.runtimes.tracer.tracer import Slice, Tracer
 from splitbrain.nemesis.family import Family
 from splitbrain.support.units import MILLISECOND
 

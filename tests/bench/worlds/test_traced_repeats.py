@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 from traced import PROGRAMS, needs_fixed_addresses, needs_namespaces, needs_tracer
 
-from splitbrain.bench.worlds.provenance import Provenance, host_changes
-from splitbrain.bench.worlds.tracer.environment import of_program
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
-from splitbrain.bench.worlds.tracer.tracer import Tracer
+from splitbrain.bench.runtimes.provenance import Provenance, host_changes
+from splitbrain.bench.runtimes.tracer.environment import of_program
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.tracer import Tracer
 
 pytestmark = needs_tracer
 

@@ -11,7 +11,7 @@ from traced import needs_tracer
 
 from splitbrain import RunResult, run
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.worlds.tracer.capture import MIDNIGHT
+from splitbrain.bench.runtimes.tracer.capture import MIDNIGHT
 from splitbrain.support.units import SECOND
 
 MISSING = [name for name in ("redis-server", "tshark", "gdb") if not shutil.which(name)]

@@ -12,9 +12,9 @@ from typing import NamedTuple
 import pytest
 from traced import PROGRAMS, needs_fixed_addresses, needs_tracer
 
-from splitbrain.bench.worlds.tracer import self_test, tracer
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
-from splitbrain.bench.worlds.tracer.tracer import Tracer
+from splitbrain.bench.runtimes.tracer import self_test, tracer
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.tracer import Tracer
 from splitbrain.errors import WorldError
 from splitbrain.support.units import SECOND
 
@@ -243,8 +243,8 @@ def test_programs_see_only_the_processes_of_the_tracer(tmp_path: Path) -> None:
 def test_no_program_outlives_a_bench_that_is_killed(tmp_path: Path) -> None:
     bench = """
 import os, pathlib, sys
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
-from splitbrain.bench.worlds.tracer.tracer import Tracer
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.tracer import Tracer
 tracer = Tracer(pathlib.Path(sys.argv[1]), best_isolation())
 tracer.start(0, ("sh", "-c", "exec 3> pipe; setsid sleep 1000 & echo up >&3; wait"), ".", pathlib.Path(os.devnull), 1)
 time = 0

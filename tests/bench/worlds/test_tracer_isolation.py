@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 from traced import ADDRESS, Host, needs_namespaces, needs_tracer
 
-from splitbrain.bench.worlds.remedies import proxy_remedy
-from splitbrain.bench.worlds.tracer.isolation import ISOLATIONS, VARIABLE, allowed_isolations, as_recorded
-from splitbrain.bench.worlds.tracer.machine import Machine
+from splitbrain.bench.runtimes.permission_hints import proxy_remedy
+from splitbrain.bench.runtimes.tracer.isolation import ISOLATIONS, VARIABLE, allowed_isolations, as_recorded
+from splitbrain.bench.runtimes.tracer.machine import Machine
 from splitbrain.errors import UsageError, WorldError
 
 pytestmark = needs_tracer

@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 from traced import Host, needs_tracer
 
-from splitbrain.bench.inquiry.divergence import Observed, divergence
-from splitbrain.bench.worlds.processes.clients import openssl
-from splitbrain.bench.worlds.remedies import remedy
-from splitbrain.bench.worlds.tracer import call_log
-from splitbrain.bench.worlds.tracer.changes import Naming
-from splitbrain.bench.worlds.tracer.disk import TracedDisk
-from splitbrain.bench.worlds.tracer.isolation import has_random_addresses
-from splitbrain.bench.worlds.tracer.simulation import require_tracer, with_subjects
+from splitbrain.bench.diagnosis.divergence import RunObservation, divergence
+from splitbrain.bench.runtimes.permission_hints import remedy
+from splitbrain.bench.runtimes.processes.clients import openssl
+from splitbrain.bench.runtimes.tracer import call_log
+from splitbrain.bench.runtimes.tracer.changes import Naming
+from splitbrain.bench.runtimes.tracer.disk import TracedDisk
+from splitbrain.bench.runtimes.tracer.isolation import has_random_addresses
+from splitbrain.bench.runtimes.tracer.simulation import require_tracer, with_subjects
 from splitbrain.errors import UsageError, WorldError
 from splitbrain.support.units import SECOND
 
@@ -109,7 +109,7 @@ def test_a_real_path_that_a_server_uses_is_named(deed: str, remark: str, server:
     named = [f"a {remark.format(folder)}, which is outside the run"] * bool(remark)
     assert [each.partition(":")[0] for each in server.simulation.remarks] == named
     server.simulation.close()
-    seen = Observed((), server.simulation.calls())
+    seen = RunObservation((), server.simulation.calls())
     unnamed = "addresses are random" if has_random_addresses() else "rdrand"
     assert (named or [unnamed])[0] in divergence(seen, seen)[-1]
 

@@ -10,9 +10,9 @@ from tempfile import NamedTemporaryFile, TemporaryDirectory
 import pytest
 from traced import ADDRESS, PROGRAMS, Host, needs_namespaces, needs_tracer
 
-from splitbrain.bench.worlds.tracer.limits import limits_in
-from splitbrain.bench.worlds.tracer.machine import Machine
-from splitbrain.bench.worlds.tracer.self_test import best_isolation
+from splitbrain.bench.runtimes.tracer.limits import limits_in
+from splitbrain.bench.runtimes.tracer.machine import Machine
+from splitbrain.bench.runtimes.tracer.self_test import best_isolation
 
 pytestmark = needs_tracer
 

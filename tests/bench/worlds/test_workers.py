@@ -14,7 +14,7 @@ from traced import needs_tracer
 
 from splitbrain import ContractError, Database, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import CARRIED
-from splitbrain.bench.worlds.processes.networks.network import missing
+from splitbrain.bench.runtimes.processes.networks.network import missing
 
 SECOND = 1_000_000_000
 HELPERS = Path(adapters.__file__).parent

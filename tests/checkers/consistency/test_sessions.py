@@ -7,7 +7,7 @@ import pytest
 from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.consistency.sessions import Broken, broken, sessions
+from splitbrain.checkers.consistency.sessions import SessionViolation, broken, sessions
 from splitbrain.checkers.models import cas_register, register
 from splitbrain.checkers.models.model import ANY
 from splitbrain.checkers.orders.version_graph import Guarantee
@@ -221,7 +221,7 @@ def between(register: Versions, guarantees: Guarantee, one: Operation, two: Oper
     }
 
 
-def assert_is_cycle(register: Versions, found: Broken) -> None:
+def assert_is_cycle(register: Versions, found: SessionViolation) -> None:
     """Every step is true, and each ends at the version at which the next begins."""
     at: object = None
     for step in found.cycle:

@@ -6,11 +6,11 @@ from samples.parts import parts
 
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.checker import judge
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.find import from_conflicts, from_failing_prefix, from_stale_read
+from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
+from splitbrain.checkers.linearizability.counterexample.stale_read import first_stale_read
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
-from splitbrain.checkers.linearizability.evidence.find import from_conflicts, from_failing_prefix, from_stale_read
-from splitbrain.checkers.linearizability.evidence.soundness import omissions_are_sound
-from splitbrain.checkers.linearizability.evidence.stale_read import first_stale_read
 from splitbrain.checkers.linearizability.prepare import relevant, simplify
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import by_name

@@ -16,14 +16,14 @@ from oracles.agreement import by_porcupine, check, check_all, is_linearization
 from oracles.random_columns import Shape, final_states, histories, is_linearizable, medium, prefix
 
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, SearchResult, Way
 from splitbrain.checkers.linearizability.engines.columns import NEVER, RegisterColumns, Times
-from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, Meter, Reason, SpentError
-from splitbrain.checkers.linearizability.engines.python import configurations, general, rank
+from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, LimitReachedError, Limits, Meter, StopReason
+from splitbrain.checkers.linearizability.engines.python import configurations, rank, wgl
 from splitbrain.checkers.linearizability.engines.python.rank import NO_TIME
 from splitbrain.checkers.linearizability.engines.python.segments import segment
+from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod, SearchResult
 
-EVERY_WAY = (Way.DEPTH, Way.BREADTH, Way.ALL)
+EVERY_WAY = (SearchMethod.DEPTH, SearchMethod.BREADTH, SearchMethod.ALL)
 
 
 def test_native_code_is_used_where_it_can_be_built() -> None:
@@ -68,11 +68,11 @@ def test_what_a_segment_shows_holds_of_the_whole() -> None:
 
 
 def test_segments_find_what_is_wrong() -> None:
-    found = {kernel.search: 0, general.search: 0}
+    found = {kernel.search: 0, wgl.search: 0}
     for columns in histories("stuck", 1_000, medium):
         for search in found:
             answer = search(columns, patience=1)
-            if answer.way is Way.SEGMENT:
+            if answer.way is SearchMethod.SEGMENT:
                 assert answer.valid is False
                 assert answer.operation is not None
                 assert answer.since is not None
@@ -138,10 +138,10 @@ def test_what_is_called_a_linearization_is_one(monkeypatch: pytest.MonkeyPatch) 
 def test_every_set_of_rules() -> None:
     for number, columns in enumerate(histories("rules", 1_600)):
         expected = is_linearizable(columns)
-        rules = Rule(number % 32)
-        for way in (Way.DEPTH, Way.BREADTH):
+        rules = PruningRule(number % 32)
+        for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
             check(columns, kernel.search(columns, rules=rules, way=way), expected)
-            check(columns, general.search(columns, rules=rules, way=way), expected)
+            check(columns, wgl.search(columns, rules=rules, way=way), expected)
 
 
 def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
@@ -153,12 +153,12 @@ def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
         ends = (end for end, event in enumerate(events) if event < 0)
         end = next(end for end in ends if not is_linearizable(prefix(columns, events[: end + 1])))
         possible = final_states(prefix(columns, events[:end]))
-        for search in (kernel.search, general.search):
+        for search in (kernel.search, wgl.search):
             for way in EVERY_WAY:
-                answer = search(columns, rules=ALL_RULES & ~Rule.LIVE, way=way, patience=1)
+                answer = search(columns, rules=ALL_RULES & ~PruningRule.LIVE, way=way, patience=1)
                 assert answer.valid is False
                 assert answer.operation == ~events[end]
-                if answer.way is Way.BREADTH:
+                if answer.way is SearchMethod.BREADTH:
                     assert answer.states
                     assert set(answer.states) <= possible
         found += 1
@@ -176,8 +176,8 @@ def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> No
             assert len(window.members) > 64
             expected = kernel.zones(columns)
             assert expected is not None
-            for search in (kernel.search, general.search):
-                for way in (Way.DEPTH, Way.BREADTH):
+            for search in (kernel.search, wgl.search):
+                for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
                     answer = search(columns, Limits(configurations=1_000), way=way)
                     assert answer.valid in (None, expected.valid)
                     assert not answer.valid or is_linearization(columns, answer.order)
@@ -186,28 +186,28 @@ def test_more_open_operations_and_more_crashed_ones_than_a_word_has_bits() -> No
     assert min(decided.values()) >= 5
 
 
-@pytest.mark.parametrize("search", [kernel.search, general.search])
+@pytest.mark.parametrize("search", [kernel.search, wgl.search])
 @pytest.mark.parametrize("way", EVERY_WAY)
-def test_limits(search: object, way: Way) -> None:
+def test_limits(search: object, way: SearchMethod) -> None:
     assert callable(search)
     hard = Shape(size=400, values=5, clients=40, crash=0.02, wrong=0, unique=False, cas=True, ties=False)
     (columns,) = histories("hard", 1, lambda _: hard)
     answer = search(columns, Limits(configurations=50), way=way)
-    assert (answer.valid, answer.reason) == (None, Reason.CONFIGURATIONS)
+    assert (answer.valid, answer.reason) == (None, StopReason.CONFIGURATIONS)
     assert answer.operation is not None
     assert answer.configurations <= 50
-    assert search(columns, Limits(seconds=0), Rule.GREEDY, way).reason is Reason.TIME
-    assert search(columns, Limits(stop=bytearray(b"\1")), Rule.GREEDY, way).reason is Reason.STOPPED
+    assert search(columns, Limits(seconds=0), PruningRule.GREEDY, way).reason is StopReason.TIME
+    assert search(columns, Limits(stop=bytearray(b"\1")), PruningRule.GREEDY, way).reason is StopReason.STOPPED
 
 
-@pytest.mark.parametrize("search", [kernel.search, general.search])
-@pytest.mark.parametrize("way", [Way.DEPTH, Way.BREADTH])
-def test_memory_is_limited(search: object, way: Way) -> None:
+@pytest.mark.parametrize("search", [kernel.search, wgl.search])
+@pytest.mark.parametrize("way", [SearchMethod.DEPTH, SearchMethod.BREADTH])
+def test_memory_is_limited(search: object, way: SearchMethod) -> None:
     assert callable(search)
     hard = Shape(size=60, values=5, clients=30, crash=0, wrong=0.5, unique=False, cas=True, ties=False)
     (columns,) = histories("memory", 1, lambda _: hard)
-    answer = search(columns, Limits(bytes=500_000, configurations=1_000_000), Rule(0), way)
-    assert (answer.valid, answer.reason) == (None, Reason.MEMORY)
+    answer = search(columns, Limits(bytes=500_000, configurations=1_000_000), PruningRule(0), way)
+    assert (answer.valid, answer.reason) == (None, StopReason.MEMORY)
 
 
 @pytest.mark.skipif(not kernel.NATIVE, reason="Python holds them whole")
@@ -224,17 +224,17 @@ def test_thousands_of_crashed_operations_take_little_memory() -> None:
 ENDLESS = Shape(size=3_000, values=5, clients=60, crash=0.1, wrong=0.2, unique=False, cas=True, ties=False)
 
 
-@pytest.mark.parametrize("search", [kernel.search, general.search])
+@pytest.mark.parametrize("search", [kernel.search, wgl.search])
 def test_a_search_is_ended_by_another_thread(search: Callable[..., SearchResult]) -> None:
     """Which shows that native code lets other threads run, too."""
     (columns,) = histories("endless", 1, lambda _: ENDLESS)
     limits = Limits()
     stopper = threading.Timer(0.02, limits.stop.__setitem__, (0, 1))
     stopper.start()
-    assert search(columns, limits, Rule(0)).reason is Reason.STOPPED
+    assert search(columns, limits, PruningRule(0)).reason is StopReason.STOPPED
 
 
-@pytest.mark.parametrize("search", [kernel.search, general.search])
+@pytest.mark.parametrize("search", [kernel.search, wgl.search])
 def test_a_search_is_interrupted_by_a_signal(search: Callable[..., SearchResult]) -> None:
     (columns,) = histories("endless", 1, lambda _: ENDLESS)
 
@@ -245,7 +245,7 @@ def test_a_search_is_interrupted_by_a_signal(search: Callable[..., SearchResult]
     try:
         signal.setitimer(signal.ITIMER_REAL, 0.02)
         with pytest.raises(KeyboardInterrupt):
-            search(columns, Limits(), Rule(0))
+            search(columns, Limits(), PruningRule(0))
     finally:
         signal.signal(signal.SIGALRM, before)
 
@@ -258,14 +258,14 @@ def test_each_part_keeps_to_its_limits() -> None:
     late = Limits(seconds=0)
     stopped = kernel.zones(columns, late)
     assert stopped is not None
-    assert (stopped.valid, stopped.reason) == (None, Reason.TIME)
+    assert (stopped.valid, stopped.reason) == (None, StopReason.TIME)
     times = Times(array("q", columns.times.call), array("q", columns.times.return_))
     for part in (
         lambda: kernel.tightened(columns, late),
         lambda: kernel.is_linearization(columns, answer.order, late),
         lambda: kernel.ranked(replace(columns, times=times), late),
     ):
-        with pytest.raises(SpentError):
+        with pytest.raises(LimitReachedError):
             part()
 
 

@@ -8,11 +8,11 @@ from oracles.step_models import MODELS, histories, is_linearizable, model_of
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines import choose, kernel, zones_and_search
-from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.columns import TableColumns, TooManyStatesError, table_columns
-from splitbrain.checkers.linearizability.engines.meter import Limits, Reason
+from splitbrain.checkers.linearizability.engines.meter import Limits, StopReason
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.engines.python import general
+from splitbrain.checkers.linearizability.engines.python import wgl
+from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import key_values, kv
@@ -33,10 +33,10 @@ def test_tables_give_the_verdicts_of_the_oracle(name: str, hint: bool, share: fl
     for operations in histories(name, round(500 * share), 7):
         expected = is_linearizable(model, operations)
         present = relevant(model, operations)
-        for engine in kernel.search, general.search:
-            for way in Way.DEPTH, Way.BREADTH:
+        for engine in kernel.search, wgl.search:
+            for way in SearchMethod.DEPTH, SearchMethod.BREADTH:
                 columns = table_columns(model, present)
-                for rules in ALL_RULES, ALL_RULES & ~Rule.GREEDY:
+                for rules in ALL_RULES, ALL_RULES & ~PruningRule.GREEDY:
                     answer = engine(columns, rules=rules, way=way)
                     assert answer.valid is expected, (operations, answer)
                     order = [present[number].index for number in answer.order]
@@ -75,7 +75,7 @@ def test_too_many_states_fall_back_to_porcupine(monkeypatch: pytest.MonkeyPatch)
     assert used == {"search", "porcupine"}
 
 
-@pytest.mark.parametrize("engine", [kernel.search, general.search])
+@pytest.mark.parametrize("engine", [kernel.search, wgl.search])
 def test_a_table_that_overflows_says_so(engine: Callable[[TableColumns], object]) -> None:
     model = model_of("queue")
     operations = next(each for each in histories("queue", 100, 30) if sum(one.f == "put" for one in each) > 10)
@@ -83,7 +83,7 @@ def test_a_table_that_overflows_says_so(engine: Callable[[TableColumns], object]
         engine(table_columns(model, operations, states=3))
 
 
-@pytest.mark.parametrize("engine", [kernel.search, general.search])
+@pytest.mark.parametrize("engine", [kernel.search, wgl.search])
 def test_errors_of_a_model_come_through(engine: Callable[[TableColumns], object]) -> None:
     def broken(state: State, operation: Operation) -> tuple[Step, ...]:
         raise ZeroDivisionError
@@ -106,4 +106,4 @@ def test_states_that_are_large_use_up_the_memory() -> None:
     in_python = replace(kv(), step=key_values.step)  # Its programs do not keep strings that nobody read.
     answer = zones_and_search.search_table(in_python, operations, Limits(bytes=50_000_000))
     assert answer.valid is None
-    assert answer.reason is Reason.MEMORY
+    assert answer.reason is StopReason.MEMORY

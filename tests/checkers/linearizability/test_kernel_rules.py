@@ -12,18 +12,18 @@ import pytest
 from msgspec.structs import replace
 from oracles.random_columns import histories, is_linearizable, rare
 
-from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns, Times
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Meter
-from splitbrain.checkers.linearizability.engines.python import configurations, general, segments, tighten, zones
+from splitbrain.checkers.linearizability.engines.python import configurations, segments, tighten, wgl, zones
 from splitbrain.checkers.linearizability.engines.python.configurations import Window
 from splitbrain.checkers.linearizability.engines.python.zones import _Blocks
+from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod
 
 Patch = pytest.MonkeyPatch
 
 
-def by_search(columns: RegisterColumns, way: Way) -> bool | None:
-    return general.search(columns, way=way).valid
+def by_search(columns: RegisterColumns, way: SearchMethod) -> bool | None:
+    return wgl.search(columns, way=way).valid
 
 
 def by_zones(columns: RegisterColumns) -> bool | None:
@@ -38,7 +38,7 @@ def by_tightening(columns: RegisterColumns) -> bool | None:
     kind = array("B", map(columns.kind.__getitem__, kept))
     a, b = (array("i", map(column.__getitem__, kept)) for column in (columns.a, columns.b))
     times = Times(array("i", call), array("i", return_))
-    return general.search(replace(columns, times=times, kind=kind, a=a, b=b)).valid
+    return wgl.search(replace(columns, times=times, kind=kind, a=a, b=b)).valid
 
 
 def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int = 4_000) -> bool:
@@ -55,7 +55,7 @@ def is_ever_wrong(decide: Callable[[RegisterColumns], bool | None], count: int =
 
 @pytest.mark.slow
 def test_unbroken() -> None:
-    for way in (Way.ALL, Way.DEPTH, Way.BREADTH):
+    for way in (SearchMethod.ALL, SearchMethod.DEPTH, SearchMethod.BREADTH):
         assert not is_ever_wrong(partial(by_search, way=way), 500)
     for decide in (by_zones, by_tightening):
         assert not is_ever_wrong(decide, 500)
@@ -86,7 +86,7 @@ def symmetry_by_the_last_return(patch: Patch) -> None:
         kept = {self.identity(each): each for each in sorted(found, key=lambda each: self.returns.get(each, 0))}
         return [each for each in found if each < 0 or kept[self.identity(each)] == each]
 
-    self_rules = ALL_RULES & ~Rule.SYMMETRY
+    self_rules = ALL_RULES & ~PruningRule.SYMMETRY
     original = Window.choices
     init = Window.__init__
     patch.setattr(Window, "__init__", lambda self, columns, events, _rules: init(self, columns, events, self_rules))
@@ -194,7 +194,7 @@ def memory_without_the_mask(patch: Patch) -> None:
 )
 def test_a_broken_rule_is_noticed(breaking: Callable[[Patch], None], monkeypatch: Patch) -> None:
     breaking(monkeypatch)
-    decide = [partial(by_search, way=way) for way in (Way.DEPTH, Way.BREADTH)]
+    decide = [partial(by_search, way=way) for way in (SearchMethod.DEPTH, SearchMethod.BREADTH)]
     assert any(is_ever_wrong(each) for each in decide)
 
 
@@ -300,7 +300,7 @@ def test_broken_zones_are_noticed(breaking: Callable[[Patch], None], monkeypatch
 
 
 def by_segments(columns: RegisterColumns) -> bool | None:
-    return general.search(columns, patience=1).valid
+    return wgl.search(columns, patience=1).valid
 
 
 def open_operations_must_return(patch: Patch) -> None:
@@ -316,7 +316,7 @@ def open_operations_must_return(patch: Patch) -> None:
         return replace(part, columns=replace(part.columns, times=Times(part.columns.times.call, array("i", ends))))
 
     original = segments.segment
-    patch.setattr(general, "segment", segment)
+    patch.setattr(wgl, "segment", segment)
 
 
 def open_operations_left_out(patch: Patch) -> None:
@@ -328,7 +328,7 @@ def started_from_the_initial_value(patch: Patch) -> None:
         return replace(original(columns, *rest), starts=[columns.initial])
 
     original = segments.segment
-    patch.setattr(general, "segment", segment)
+    patch.setattr(wgl, "segment", segment)
 
 
 @pytest.mark.slow

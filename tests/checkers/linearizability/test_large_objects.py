@@ -12,9 +12,9 @@ from samples.register_histories import Shape, made
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.evidence import excerpt as part
-from splitbrain.checkers.linearizability.evidence import find
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample import excerpt as part
+from splitbrain.checkers.linearizability.counterexample import find
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.verdict import Evidence, Validity
 from splitbrain.histories.history import History

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import SearchResult
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import Limits
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.engines.search_result import SearchResult
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.models.model import Step

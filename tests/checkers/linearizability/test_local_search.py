@@ -8,15 +8,15 @@ from samples.register_histories import Shape, made
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.evidence import find, local_search
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample import find, local_search
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.reports import explain
+from splitbrain.reports.counterexample import explain
 
 ODD = (None, 10**7, "5", (1, 2))
 """What reads answer that nobody wrote so."""

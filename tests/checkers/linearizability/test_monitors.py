@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain import Budget, History, check
 from splitbrain.checkers.linearizability.checker import decide, linearizable
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.models import by_name
 from splitbrain.histories.operation import Operation

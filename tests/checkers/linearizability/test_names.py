@@ -10,7 +10,7 @@ from splitbrain.checkers.models.versioned import versioned
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.explain import explain
+from splitbrain.reports.counterexample.explain import explain
 
 ALL = tuple(range(2))
 MODELS = {"versioned": versioned(), "bank": bank(2, 10)}

@@ -7,7 +7,7 @@ from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget, stages
 from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History

@@ -10,9 +10,9 @@ from oracles.small_objects import is_linearizable
 from samples import busy_clients
 
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import Way
 from splitbrain.checkers.linearizability.engines.cells import CellColumns, cell_columns
 from splitbrain.checkers.linearizability.engines.columns import TableColumns
+from splitbrain.checkers.linearizability.engines.search_result import SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.models import by_name, counter
 from splitbrain.checkers.models.model import ANY, State, Step
@@ -46,8 +46,8 @@ def test_parts_of_a_history_show_that_there_is_no_order() -> None:
             columns = cell_columns(kind.model, relevant(kind.model, operations))
             if columns is not None:
                 answer = kernel.search(columns, patience=1)
-                assert answer.valid is kernel.search(columns, way=Way.BREADTH).valid, operations
-                found += answer.way is Way.SEGMENT and answer.since != 0
+                assert answer.valid is kernel.search(columns, way=SearchMethod.BREADTH).valid, operations
+                found += answer.way is SearchMethod.SEGMENT and answer.since != 0
     assert found > 40
 
 

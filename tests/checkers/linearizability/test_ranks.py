@@ -8,8 +8,8 @@ from oracles.small_objects import Shape, histories, is_linearizable
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide
-from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, SpentError
-from splitbrain.checkers.linearizability.engines.specialists.repeated_value_queues import search
+from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, LimitReachedError, Limits
+from splitbrain.checkers.linearizability.engines.specialized.repeated_value_queues import search
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import queue
@@ -50,7 +50,7 @@ def test_few_values_and_many_clients_are_no_hindrance() -> None:
 
 def test_limits_are_kept_to() -> None:
     (operations,) = histories(queue(), 1, hard)
-    with pytest.raises(SpentError):
+    with pytest.raises(LimitReachedError):
         search(queue(), relevant(queue(), operations), Limits(configurations=10))
-    with pytest.raises(SpentError):
+    with pytest.raises(LimitReachedError):
         search(queue(), relevant(queue(), operations), Limits(seconds=0))

@@ -7,10 +7,10 @@ from msgspec.structs import replace
 from oracles.small import Maker
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability import in_columns, linearizable
+from splitbrain.checkers.linearizability import columnar_pass, linearizable
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.columns import register_columns
-from splitbrain.checkers.linearizability.engines.meter import Limits, SpentError
+from splitbrain.checkers.linearizability.engines.meter import LimitReachedError, Limits
 from splitbrain.checkers.linearizability.engines.registers import registers
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.models import by_name, kv
@@ -98,7 +98,7 @@ def test_what_is_said_is_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
         history, budget = drawn(seed), Budget(seconds=None, configurations=100_000)
         said = judge(history, budget)
         with monkeypatch.context() as patch:
-            patch.setattr(in_columns, "is_register", lambda _: False)
+            patch.setattr(columnar_pass, "is_register", lambda _: False)
             assert judge(history, budget) == said, seed
 
 
@@ -122,5 +122,5 @@ def test_histories_that_take_operations() -> None:
 
 def test_limits_end_it() -> None:
     many = drawn(0).operations * 2000
-    with pytest.raises(SpentError):
+    with pytest.raises(LimitReachedError):
         registers(by_name("cas-register"), Columns.of(many), Limits(seconds=0.0))

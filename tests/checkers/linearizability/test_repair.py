@@ -8,12 +8,12 @@ from oracles.agreement import is_linearization
 from oracles.random_columns import Shape, histories, is_linearizable, medium, random_columns
 
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import SearchResult, Way
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import Limits
-from splitbrain.checkers.linearizability.engines.python import general
+from splitbrain.checkers.linearizability.engines.python import wgl
+from splitbrain.checkers.linearizability.engines.search_result import SearchMethod, SearchResult
 
-SEARCHES = (kernel.search, general.search)
+SEARCHES = (kernel.search, wgl.search)
 
 
 def limited(configurations: int) -> Limits:
@@ -24,7 +24,7 @@ def limited(configurations: int) -> Limits:
 def test_small_histories(search: Callable[..., SearchResult]) -> None:
     found = possible = 0
     for columns in histories("repair", 400):
-        answer = search(columns, limited(500), way=Way.REPAIR)
+        answer = search(columns, limited(500), way=SearchMethod.REPAIR)
         assert answer.valid in (True, None)
         if answer.valid:
             assert is_linearization(columns, answer.order)
@@ -51,7 +51,7 @@ def test_crashed_operations_are_taken_where_they_help() -> None:
     shape = Shape(300, values=4, clients=20, crash=0.2, wrong=0, unique=False, cas=True, ties=True)
     for seed in range(20):
         columns = random_columns(random.Random(seed), shape)
-        answer = kernel.search(columns, limited(1_000_000), way=Way.REPAIR)
+        answer = kernel.search(columns, limited(1_000_000), way=SearchMethod.REPAIR)
         assert answer.valid
         assert is_linearization(columns, answer.order)
 
@@ -59,11 +59,11 @@ def test_crashed_operations_are_taken_where_they_help() -> None:
 def test_an_impossible_history_uses_up_its_limit() -> None:
     wrong = next(each for each in histories("impossible", 100, medium) if kernel.search(each).valid is False)
     for search in SEARCHES:
-        answer = search(wrong, limited(1_000), way=Way.REPAIR)
+        answer = search(wrong, limited(1_000), way=SearchMethod.REPAIR)
         assert answer.valid is None
         assert answer.configurations >= 1_000
 
 
 def test_ways_that_do_not_search_alone() -> None:
     with pytest.raises(ValueError, match="SEGMENT alone"):
-        kernel.search(busy(0, 10), way=Way.SEGMENT)
+        kernel.search(busy(0, 10), way=SearchMethod.SEGMENT)

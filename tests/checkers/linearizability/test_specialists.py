@@ -13,10 +13,10 @@ from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import judge
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.engines.choose import decide
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
-from splitbrain.checkers.linearizability.evidence.soundness import omissions_are_sound
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import by_name

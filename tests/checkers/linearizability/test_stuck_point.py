@@ -12,7 +12,7 @@ from splitbrain import ANY, Budget, History, Model
 from splitbrain.bench.shrinking.history import smallest
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.meter import Reason
+from splitbrain.checkers.linearizability.engines.meter import StopReason
 from splitbrain.checkers.linearizability.undecided import advice_for
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Verdict
@@ -82,5 +82,5 @@ def test_the_whole_history_is_searched_once(native: bool, monkeypatch: pytest.Mo
 )
 def test_advice_fits_the_history(model: str, f: str, values: tuple[int, ...], advised: list[str]) -> None:
     operations = [Operation(process=0, f=f, input=value, outcome="ok", call=0, return_=1) for value in values]
-    advice = advice_for(by_name(model), operations, Reason.TIME)
+    advice = advice_for(by_name(model), operations, StopReason.TIME)
     assert [each for each in ("unique values", "counter-bounds", "timeouts", "clients") if each in advice] == advised

@@ -11,8 +11,8 @@ from oracles.small_objects import histories, is_linearizable
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide
 from splitbrain.checkers.linearizability.engines.engine import InapplicableError
-from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, SpentError
-from splitbrain.checkers.linearizability.engines.specialists.unequal_step_counters import search
+from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, LimitReachedError, Limits
+from splitbrain.checkers.linearizability.engines.specialized.unequal_step_counters import search
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import counter
@@ -77,9 +77,9 @@ def test_many_clients_are_no_hindrance(sign: int) -> None:
 
 def test_limits_are_kept_to() -> None:
     operations = busy(0)
-    with pytest.raises(SpentError):
+    with pytest.raises(LimitReachedError):
         search(counter(), operations, Limits(configurations=10))
-    with pytest.raises(SpentError):
+    with pytest.raises(LimitReachedError):
         search(counter(), operations, Limits(seconds=0))
 
 

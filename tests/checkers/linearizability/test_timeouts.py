@@ -20,7 +20,7 @@ from splitbrain.checkers.linearizability.engines.columns import (
     Times,
     register_columns,
 )
-from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, Reason
+from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, StopReason
 from splitbrain.checkers.models import by_name
 
 UNBOUNDED = 10**9
@@ -106,7 +106,7 @@ def test_counting_decides_histories_on_which_the_general_search_stalls() -> None
     for columns in hard:
         assert timeouts.search(columns, Limits(configurations=5_000_000)).valid is not None
         limited = timeouts.search(columns, Limits(configurations=28_100))
-        assert limited.reason is Reason.CONFIGURATIONS
+        assert limited.reason is StopReason.CONFIGURATIONS
 
 
 def test_a_limit_that_suffices_for_the_general_search_still_suffices(monkeypatch: pytest.MonkeyPatch) -> None:

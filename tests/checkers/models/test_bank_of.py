@@ -9,8 +9,8 @@ from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
-from splitbrain.checkers.linearizability.evidence.soundness import omissions_are_sound
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.soundness import omissions_are_sound
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History

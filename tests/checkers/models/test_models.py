@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from splitbrain import check
 from splitbrain.checkers.models import MODELS, NoModelError, by_name, infer
 from splitbrain.checkers.models.model import State
-from splitbrain.checkers.models.values import canonical, same, show
+from splitbrain.checkers.models.values import canonical, format_model_value, same
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
@@ -230,4 +230,4 @@ def test_operations_are_described_in_a_line(done: Operation, text: str) -> None:
 
 
 def test_show() -> None:
-    assert show((None, True, 'a"b', 2)) == '(nil, true, "a\\"b", 2)'
+    assert format_model_value((None, True, 'a"b', 2)) == '(nil, true, "a\\"b", 2)'

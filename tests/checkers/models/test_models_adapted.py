@@ -11,7 +11,7 @@ from oracles.small import UNLIMITED
 from oracles.small_objects import is_linearizable
 
 from splitbrain.checkers.linearizability import judge
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.models.model import ANY, State
 from splitbrain.checkers.models.store import store

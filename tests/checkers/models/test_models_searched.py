@@ -10,8 +10,8 @@ from oracles.small_objects import histories, is_linearizable
 from samples.handmade import build
 
 from splitbrain.checkers.linearizability import judge
+from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
 from splitbrain.checkers.models import Model, by_name
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History

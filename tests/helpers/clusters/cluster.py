@@ -5,8 +5,8 @@ from typing import Any
 
 import msgspec
 
-from splitbrain.bench.worlds.actions import Arm, Completed, Inject, InvariantBroken, Invoke, Undo
-from splitbrain.bench.worlds.simulated import Simulation
+from splitbrain.bench.runtimes.actions import Arm, Completed, Inject, InvariantBroken, Invoke, Undo
+from splitbrain.bench.runtimes.simulated import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.fault import Fault, Trigger

@@ -6,10 +6,10 @@ from msgspec.structs import replace
 
 from splitbrain.checkers import porcupine
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import PATIENCE, SearchResult, Way
 from splitbrain.checkers.linearizability.engines.columns import NEVER, NOWHERE, RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Meter
-from splitbrain.checkers.linearizability.engines.python import general, tighten, zones
+from splitbrain.checkers.linearizability.engines.python import tighten, wgl, zones
+from splitbrain.checkers.linearizability.engines.search_result import PATIENCE, SearchMethod, SearchResult
 
 
 def check(columns: RegisterColumns, answer: SearchResult, expected: bool) -> None:
@@ -40,7 +40,7 @@ def is_linearization(columns: RegisterColumns, order: Sequence[int]) -> bool:
 def check_all(columns: RegisterColumns, expected: bool) -> None:
     """The kernel and its twin in Python give the expected verdict, and what can have one outcome only is the same."""
     check_kernel(columns, expected)
-    check_search(columns, expected, general.search)
+    check_search(columns, expected, wgl.search)
     answer = kernel.zones(columns)
     try:
         order = zones.decide(columns, Meter(NO_LIMITS))
@@ -68,7 +68,7 @@ def check_kernel(columns: RegisterColumns, expected: bool) -> None:
 
 def check_search(columns: RegisterColumns, expected: bool, search: Callable[..., SearchResult]) -> None:
     """Each way to search gives the expected verdict."""
-    for way in (Way.DEPTH, Way.BREADTH):
+    for way in (SearchMethod.DEPTH, SearchMethod.BREADTH):
         check(columns, search(columns, way=way), expected)
     for patience in (1, PATIENCE):
         check(columns, search(columns, patience=patience), expected)

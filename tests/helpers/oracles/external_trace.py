@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from itertools import pairwise
 
-from splitbrain.bench.judging.played import Played
-from splitbrain.reports.trace.schema import Event, Trace
+from splitbrain.bench.checking.finished_run import FinishedRun
+from splitbrain.reports.events.schema import Event, Trace
 
 STOPS = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", "power")
 
 
-def mismatches(trace: Trace, played: Played) -> list[str]:
+def mismatches(trace: Trace, played: FinishedRun) -> list[str]:
     """Empty if every row is a recorded event, in order, and no key event shows a stopped server at work."""
     recorded = set(_recorded(played))
     observed = (event for event in trace.events if event.kind not in ("violation", "crash"))
@@ -38,7 +38,7 @@ def _identity(event: Event) -> tuple[object, ...]:
     return event.kind, event.time, event.node, event.role
 
 
-def _recorded(played: Played) -> Iterator[tuple[object, ...]]:
+def _recorded(played: FinishedRun) -> Iterator[tuple[object, ...]]:
     world = played.world
     for each in played.history.operations:
         yield from (("invoke", each.invoked, each.index), ("complete", each.completed, each.index))
@@ -56,7 +56,7 @@ def _recorded(played: Played) -> Iterator[tuple[object, ...]]:
     yield from (("event", each.time, each.server, "") for each in world.events)
 
 
-def _acts_while_stopped(trace: Trace, played: Played) -> Iterator[str]:
+def _acts_while_stopped(trace: Trace, played: FinishedRun) -> Iterator[str]:
     stops = {effect.unit for effect in played.effects if effect.family in STOPS}
     invoked = {each.index: each.invoked for each in played.history.operations if each.outcome == "ok"}
     stopped_at: dict[str, int] = {}

@@ -8,12 +8,12 @@ from unittest.mock import patch
 from msgspec.structs import replace
 
 from oracles import programmed, small, small_objects
-from splitbrain.checkers.linearizability import in_columns
+from splitbrain.checkers.linearizability import columnar_pass
 from splitbrain.checkers.linearizability.engines import objects
 from splitbrain.checkers.linearizability.engines.engine import InapplicableError, Problem
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
-from splitbrain.checkers.linearizability.engines.specialists import strings
+from splitbrain.checkers.linearizability.engines.specialized import strings
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED
 from splitbrain.checkers.linearizability.verify import is_linearization
@@ -31,8 +31,8 @@ def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
     model, parts = by_name("kv" if name == "strings" else name), _objects(name, count)
     for three in zip(parts, parts, parts, strict=False):
         history = _interleaved(three)
-        with patch.object(in_columns, "LONG", 0), patch.multiple(objects, REPEATED=0):
-            known = in_columns.from_columns(model, history, UNLIMITED)
+        with patch.object(columnar_pass, "LONG", 0), patch.multiple(objects, REPEATED=0):
+            known = columnar_pass.from_columns(model, history, UNLIMITED)
         for key, operations in history.by_key().items():
             present = relevant(model, operations)
             valid = search(model, present, small.UNLIMITED).validity is Validity.VALID

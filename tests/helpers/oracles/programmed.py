@@ -12,9 +12,9 @@ from typing import Any, Final, cast
 from msgspec.structs import replace
 
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.cells import cell_columns
 from splitbrain.checkers.linearizability.engines.columns import Table, TableColumns, times_of
+from splitbrain.checkers.linearizability.engines.search_result import ALL_RULES, PruningRule, SearchMethod
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import Model, by_name
@@ -160,8 +160,8 @@ def disagreement(model: Model, operations: list[Operation]) -> tuple[bool, str]:
     columns = cell_columns(model, present)
     if columns is None:
         return bool(expected.valid), ""
-    for way in (Way.DEPTH, Way.BREADTH, Way.ALL):
-        answer = kernel.search(columns, rules=ALL_RULES & ~Rule.LIVE, way=way, patience=1)
+    for way in (SearchMethod.DEPTH, SearchMethod.BREADTH, SearchMethod.ALL):
+        answer = kernel.search(columns, rules=ALL_RULES & ~PruningRule.LIVE, way=way, patience=1)
         order = [present[number].index for number in answer.order]
         if answer.valid is not expected.valid or (answer.valid and not is_linearization(model, operations, order)):
             return bool(expected.valid), f"{way.name}: {answer}, but the table: {expected}"

@@ -10,7 +10,7 @@ from splitbrain.histories.event import Completion, Event, Invocation, NemesisEve
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.record import Finding, Liveness, RunRecord
+from splitbrain.reports.model.record import Finding, Liveness, RunRecord
 
 MS = 1_000_000
 

@@ -6,14 +6,14 @@ from typing import Any
 from msgspec.structs import replace
 from oracles.external_trace import mismatches
 
-from splitbrain.bench.inquiry.failed_run import FailedRun
-from splitbrain.bench.judging.played import Played, Summary
-from splitbrain.bench.worlds.world import Trace, WorldRecord
+from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.diagnosis.failed_run import FailedRun
+from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
-from splitbrain.reports.server_record import ServerRecord
-from splitbrain.reports.trace.rows import row_of
+from splitbrain.reports.events.rows import row_of
+from splitbrain.reports.model.server_record import ServerRecord
 from splitbrain.reports.traffic.transfer import Transfer
 
 from .handmade import MS, judge, record
@@ -57,16 +57,16 @@ class MadeRun:
         history = History.from_events(sorted(self.events, key=lambda each: each.time))
         verdicts = [] if recorded else [judge(history, "stale read", range(len(history)))]
         made = record(**{"findings": (), "effects": tuple(self.effects), "ended_at": 10_000 * MS, **recorded})
-        trace = Trace(
+        trace = RuntimeLog(
             transfers=sorted(self.transfers, key=lambda each: each.arrived),
             undelivered=self.undelivered,
             file_calls=self.calls,
         )
-        world = WorldRecord(effects=made.effects, servers=self.servers, trace=trace)
-        summary = Summary(
+        world = RuntimeRecord(effects=made.effects, servers=self.servers, trace=trace)
+        summary = RunnerSummary(
             len(history), None, made.ended_at, tuple(self.units), made.findings, made.liveness, changes=changes
         )
-        played = Played(history, summary, [each.fault for each in self.units], world)
+        played = FinishedRun(history, summary, [each.fault for each in self.units], world)
         return FailedRun(played=played, record=made, verdicts=verdicts, minimal=minimal, blamed=blamed)
 
     def rows(self, *kinds: str, **options: Any) -> list[str]:

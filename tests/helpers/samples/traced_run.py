@@ -5,10 +5,7 @@ from msgspec.structs import replace
 from samples.handmade import MS, build, record
 from splitbrain import check, linearizable
 from splitbrain.histories.event import NemesisEvent
-from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.page import render
-from splitbrain.reports.server_record import LogLine, RoleSpan, ServerRecord
-from splitbrain.reports.trace.schema import (
+from splitbrain.reports.events.schema import (
     FORMAT,
     Call,
     Change,
@@ -16,7 +13,7 @@ from splitbrain.reports.trace.schema import (
     Event,
     Field,
     Function,
-    Key,
+    KeyEventReason,
     Location,
     Message,
     Node,
@@ -24,6 +21,9 @@ from splitbrain.reports.trace.schema import (
     Trace,
     Window,
 )
+from splitbrain.reports.html.run_page import render
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
 
 MARKUP = "</script><img src=x onerror=console.log(1)>"
 CLIENTS = ("process 0", "process 1")
@@ -39,7 +39,7 @@ FUNCTIONS = (
 )
 
 
-def traced_run(**changed: object) -> JudgedRun:
+def traced_run(**changed: object) -> CheckedRun:
     """`changed` replaces fields of the trace."""
     partition = NemesisEvent(what="start", time=5 * MS, unit=0, fault="partition", targets=("s1",), detail=MARKUP)
     history = build(
@@ -55,7 +55,9 @@ def traced_run(**changed: object) -> JudgedRun:
     trace = Trace(
         format=FORMAT,
         nodes=(*(Node(name, "client") for name in CLIENTS), Node("s1", "server"), Node("s2", "server")),
-        events=tuple(replace(each, key=Key("test", 0)) if each.id in KEY_EVENTS else each for each in _events()),
+        events=tuple(
+            replace(each, key=KeyEventReason("test", 0)) if each.id in KEY_EVENTS else each for each in _events()
+        ),
         total=STALE + 1,
         failure=STALE,
         keys=("x",),
@@ -63,10 +65,10 @@ def traced_run(**changed: object) -> JudgedRun:
         functions=FUNCTIONS,
         conclusions=Conclusions(fields=(Field("Point of no return", "the drop", DROP),)),
     )
-    return JudgedRun(record(findings=()), history, [check(history, "register")], servers, replace(trace, **changed))
+    return CheckedRun(record(findings=()), history, [check(history, "register")], servers, replace(trace, **changed))
 
 
-def page_of(run: JudgedRun, smallest: JudgedRun | None = None, **options) -> str:
+def page_of(run: CheckedRun, smallest: CheckedRun | None = None, **options) -> str:
     checkers = [linearizable("register")]
     return render(
         run.record, run.history, run.verdicts, run.servers, smallest, checkers=checkers, trace=run.trace, **options

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.bench.worlds.processes.workspace import marked
+from splitbrain.bench.runtimes.adapters.programs import find
+from splitbrain.bench.runtimes.processes.workspace import marked
 from splitbrain.errors import UsageError
 from splitbrain.systems.external.commands import unprivileged
 from splitbrain.systems.external.postgres.server import Postgres

@@ -10,9 +10,9 @@ import pytest
 from splitbrain import Fault, Test, run
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.errors import UsageError
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 

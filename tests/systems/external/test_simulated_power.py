@@ -7,7 +7,7 @@ from typing import NamedTuple
 import pytest
 
 from splitbrain import Fault, RunResult, Trigger, run
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import SECOND
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]

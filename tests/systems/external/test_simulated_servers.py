@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain import Fault, run
-from splitbrain.reports.failure import failure_of
+from splitbrain.reports.model.failure import failure_of
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]

@@ -8,8 +8,8 @@ import pytest
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.driving.preparation import plan_of
-from splitbrain.bench.driving.replay_command import command
+from splitbrain.bench.runner.preparation import plan_of
+from splitbrain.bench.runner.replay_command import command
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of, system_of

@@ -15,7 +15,7 @@ import pytest
 from compose_project import own_address, until
 
 from splitbrain import Invocation, Site, Test, UsageError, Value, run
-from splitbrain.bench.worlds.processes.server_processes import Processes
+from splitbrain.bench.runtimes.processes.server_processes import Processes
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.commands import unprivileged

@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import SECOND, Fault, Test, run
-from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.runner.preparation import plan_of
 
 CUT = Fault(family="partition", at="500ms", lasts="1s", on="s1", shape="isolate")
 KILL = Fault(family="kill", at="1s", lasts="5s", on="s1")

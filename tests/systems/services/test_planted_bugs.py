@@ -7,7 +7,7 @@ from stored_plans import stored
 from traces import selected, trace_of, traced_run
 
 from splitbrain import run
-from splitbrain.reports.trace.schema import RELEVANT
+from splitbrain.reports.events.schema import RELEVANT
 
 VARIANTS = ("reads_locally", "writes_again", "answers_early")
 

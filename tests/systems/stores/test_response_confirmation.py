@@ -25,11 +25,11 @@ from splitbrain import (
     kv,
     linearizable,
 )
-from splitbrain.bench.judging.played import Played
-from splitbrain.bench.judging.responses.confirmation import contested_guesses, unconfirmed_guesses
-from splitbrain.bench.judging.responses.questions import about_reads
-from splitbrain.bench.judging.responses.review import reviewed
-from splitbrain.bench.judging.responses.suggestions import pattern_for
+from splitbrain.bench.checking.finished_run import FinishedRun
+from splitbrain.bench.checking.responses.ambiguities import about_reads
+from splitbrain.bench.checking.responses.confirmation import contested_guesses, unconfirmed_guesses
+from splitbrain.bench.checking.responses.review import reviewed
+from splitbrain.bench.checking.responses.suggestions import pattern_for
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.protocol import TcpProtocol
 from splitbrain.systems.stores.responses import Response, matches
@@ -71,7 +71,7 @@ def test_a_write_that_was_retried_after_an_ambiguous_rejection_may_be_applied_tw
     history = history_of([("append", "x", "7 ", None, "ok"), ("get", "x", None, "7 7 ", "ok")])
     request = {"operation": 0, "kind": "append", "key": "x", "server": "n1", "request": "append x 7_", "value": "7_"}
     rejection = Exchange(text="OK follower", meaning="not_leader", certainty="ambiguous", **request)
-    played = Played(history, SimpleNamespace(exchanges=[rejection]), (), None)
+    played = FinishedRun(history, SimpleNamespace(exchanges=[rejection]), (), None)
     revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
     assert revised.question.exchange == rejection
     assert check(history, "kv").grade == "invalid" != check(revised.history, "kv").grade
@@ -144,7 +144,7 @@ def test_an_error_is_not_confirmed_by_being_the_majority(error: str, is_blamed: 
         stored = value if commits else stored
         exchanges.append(write_with(text, value, len(steps)))
         steps += [("put", "x", str(value), None, "ok"), ("get", "x", None, str(stored), "ok")]
-    played = Played(history_of(steps), SimpleNamespace(exchanges=exchanges), (), None)
+    played = FinishedRun(history_of(steps), SimpleNamespace(exchanges=exchanges), (), None)
     revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
     assert (check(revised.history, "kv").grade == "invalid") == is_blamed == (revised.question is None)
 

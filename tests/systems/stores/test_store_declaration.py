@@ -9,8 +9,8 @@ import pytest
 from store_clients import site_of
 
 from splitbrain import Group, Http, Lines, Redis, Test, UsageError, store
-from splitbrain.bench.definition.own_files import hashes
-from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.definition.user_files import hashes
+from splitbrain.bench.runtimes.adapters.programs import find
 from splitbrain.systems.stores.adapter import is_sans_io
 from splitbrain.systems.stores.command import words_of
 

@@ -13,8 +13,8 @@ from styled_stores import CLIENTS, declared
 from traced import needs_tracer
 
 from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run, verify
-from splitbrain.bench.campaign.counting.tally import Tally
-from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.grouping.tally import Tally
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -69,8 +69,10 @@ def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None
     assert 'missing=(404, "")' in record.sentence
     tally, test = Tally(), {"system": "store", "workload": "read_write", "faults": "none"}
     for seed in range(20):
-        tally.add(Row(number=seed, seed=seed, grade="valid", **test))
-    tally.add(Row(number=20, seed=20, grade=record.grade, doubts=record.doubts, reason_code=record.reason_code, **test))
+        tally.add(ResultRow(number=seed, seed=seed, grade="valid", **test))
+    tally.add(
+        ResultRow(number=20, seed=20, grade=record.grade, doubts=record.doubts, reason_code=record.reason_code, **test)
+    )
     assert [group.is_inconclusive for group in tally.groups.values()] == [False]
 
 

@@ -3,7 +3,7 @@
 import pytest
 from clusters.cluster import Cluster
 
-from splitbrain.nemesis.fault import Moment, Trigger
+from splitbrain.nemesis.fault import Trigger, TriggerEvent
 from splitbrain.systems.two_phase_commit import system
 
 TRANSFER = (0, 1, 3)
@@ -64,7 +64,7 @@ def test_of_two_transfers_on_one_account_at_once_none_waits_for_the_other() -> N
     assert balances(made) == (first, second, 10, 10, 10, 10)
 
 
-WINDOWS: list[tuple[Moment, str]] = [
+WINDOWS: list[tuple[TriggerEvent, str]] = [
     *(
         (moment, message)
         for moment in ("before_send", "after_send", "deliver")
@@ -76,7 +76,7 @@ WINDOWS: list[tuple[Moment, str]] = [
 
 @pytest.mark.parametrize(("moment", "message"), WINDOWS)
 @pytest.mark.parametrize("n", [1, 2])
-def test_a_crash_in_any_window_leaves_all_or_nothing(moment: Moment, message: str, n: int) -> None:
+def test_a_crash_in_any_window_leaves_all_or_nothing(moment: TriggerEvent, message: str, n: int) -> None:
     made = cluster()
     unit = made.inject("kill", "trigger", at=Trigger(moment=moment, type=message, n=n))
     operation = made.invoke("transfer", TRANSFER, key=None)

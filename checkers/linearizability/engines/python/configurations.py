@@ -27,8 +27,8 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from copy import copy
 from typing import TypeAlias
 
-from ..answer import Rule
 from ..columns import CAS, DIFFERS, NEVER, NOWHERE, READ, WRITE, RegisterColumns, TableColumns, Times
+from ..search_result import PruningRule
 
 Columns: TypeAlias = RegisterColumns | TableColumns
 
@@ -64,13 +64,13 @@ Choice: TypeAlias = int
 class Window:
     """The operations that are open around some event, and what the rules say there."""
 
-    def __init__(self, columns: Columns, events: list[int], rules: Rule) -> None:
+    def __init__(self, columns: Columns, events: list[int], rules: PruningRule) -> None:
         self.columns, self.events = columns, events
-        self.greedy, self.symmetry = Rule.GREEDY in rules, Rule.SYMMETRY in rules
-        self.live, self.dominance = Rule.LIVE in rules, Rule.DOMINANCE in rules
+        self.greedy, self.symmetry = PruningRule.GREEDY in rules, PruningRule.SYMMETRY in rules
+        self.live, self.dominance = PruningRule.LIVE in rules, PruningRule.DOMINANCE in rules
         self.register = columns if isinstance(columns, RegisterColumns) else None
         self.outlook = None if self.register is None else Outlook(self.register, events)
-        self.dead = self.outlook is not None and Rule.DEAD in rules and not self.outlook.any_differs
+        self.dead = self.outlook is not None and PruningRule.DEAD in rules and not self.outlook.any_differs
         self.open: dict[int, int] = {}  # with their bits
         self.open_pure: dict[int, int] = {}
         self.available: list[int] = []  # how many of each class have been called

@@ -19,9 +19,9 @@ from itertools import count
 from operator import add
 from typing import Final, NamedTuple, TypeAlias
 
-from ..answer import Sweep
 from ..columns import NEVER, NOWHERE, WRITE, RegisterColumns
-from ..meter import Limits, Meter, Reason, SpentError
+from ..meter import LimitReachedError, Limits, Meter, StopReason
+from ..search_result import Sweep
 from .configurations import in_order
 
 CONFIGURATION_BYTES: Final = 1000
@@ -35,9 +35,9 @@ def sweep(columns: RegisterColumns, counters: Sequence[int], width: int, limits:
     search = _Search(columns, counters, width, limits, is_relaxed=is_relaxed)
     try:
         stuck_at = search.run()
-    except SpentError as spent:
+    except LimitReachedError as spent:
         return Sweep(spent.args[0], search.configurations)
-    return Sweep(Reason.NONE, search.configurations, stuck_at, search.is_exact, search.updates())
+    return Sweep(StopReason.NONE, search.configurations, stuck_at, search.is_exact, search.updates())
 
 
 class _Configuration(NamedTuple):
@@ -173,7 +173,7 @@ class _Search:
                 if (other.satisfied, other.applied) == (new.satisfied, new.applied):
                     alike.append((excess, index))
         if self.configurations == self.max_configurations:
-            raise SpentError(Reason.CONFIGURATIONS)
+            raise LimitReachedError(StopReason.CONFIGURATIONS)
         self.configurations += 1
         if self.is_relaxed and len(alike) >= self.width:
             self.is_exact = False

@@ -8,8 +8,8 @@ first < last it holds the register all that time (forward); otherwise some momen
 (backward). The history is linearizable exactly if each block is consistent in itself, no two forward ones overlap, and
 no backward one lies inside a forward one.
 
-(evidence/zone_conflicts.py finds every conflict, to explain it, and among values of which some are written twice; this
-only decides.)
+(counterexample/zone_conflicts.py finds every conflict, to explain it, and among values of which some are written twice;
+this only decides.)
 """
 
 from collections.abc import Iterator

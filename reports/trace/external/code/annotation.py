@@ -10,10 +10,10 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from ....events.schema import CONTEXT, Call, Event, Function, Location, Trace
+from ....formatting.text import pluralize
 from ....traffic.execution import Line
 from ....traffic.transfer import Transfer
-from ....words import counted
-from ...schema import CONTEXT, Call, Event, Function, Location, Trace
 from ..refs import Ref
 from .activities import Activity
 from .attribution import Attribution, Executed
@@ -150,7 +150,7 @@ def _labeled(event: Event, executed: Executed, omitted: int) -> Event:
     if executed.activity.is_cut_off and not executed.ends_at_event:
         notes.append("later lines were not recorded")
     if omitted:
-        notes.append(f"{counted(omitted, 'function')} omitted")
+        notes.append(f"{pluralize(omitted, 'function')} omitted")
     return replace(event, details=event.details | {"source lines": "; ".join(notes)}) if notes else event
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from splitbrain.nemesis.family import KILLS
 from splitbrain.support.units import MILLISECOND
 
-from ....record import Crash, Finding
+from ....model.record import Crash, Finding
 from ....traffic.execution import Line, Step
 from ....traffic.observations import FileCall
 from ....traffic.transfer import Transfer
@@ -20,7 +20,7 @@ from .activities import Activity, activities_of
 from .windows import MARGIN_NS
 
 if TYPE_CHECKING:
-    from ..observed import Observed
+    from ..observed import ExternalTimeline
 
 SLICE_NS: Final = 2 * MILLISECOND
 """A suspension has the time at which the server's time slice ended, up to this long after its step."""
@@ -60,7 +60,7 @@ class _Position(NamedTuple):
 
 
 class Attribution:
-    def __init__(self, observed: "Observed") -> None:
+    def __init__(self, observed: "ExternalTimeline") -> None:
         self.activities: list[Activity] = []
         self._observed = observed
         self._messages = observed.network.messages

@@ -5,8 +5,8 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
+from ....events.schema import Event, Trace
 from ....traffic.execution import Intervals, Windows
-from ...schema import Event, Trace
 
 MARGIN_NS: Final = 20 * MILLISECOND
 CONTEXT_EVENTS: Final = 400

@@ -1,0 +1,152 @@
+"""The stand-ins for images that are not here: installed servers, and a project's own files on this machine."""
+
+import json
+import os
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import Program
+
+from ..runtimes.tracer.environment import LINKED
+from .image import Image
+from .keys import Build
+from .service import Service, signal_of
+from .variables import filled
+
+ENTRY_POINTS: Final = Path(__file__).parent / "entry_points"
+RUNTIMES: Final = re.compile(r"alpine|bash|busybox|curl|debian|golang|node|openjdk|perl|php|python|ruby|ubuntu")
+"""Images that only bring programs, which this machine may have too."""
+SERVERS: Final[Mapping[str, tuple[str, int, str]]] = {
+    "redis": ("redis-server", 6379, "/data"),
+    "valkey": ("valkey-server", 6379, "/data"),
+    "postgres": ("postgres", 5432, "/var/lib/postgresql/data"),
+    "nats": ("nats-server", 4222, "/data"),
+    "etcd": ("etcd", 2379, "/data"),
+    "memcached": ("memcached", 11211, "/data"),
+}
+"""For the name of an image: the installed program, its port, and its volume."""
+_PUBLISHERS: Final = re.compile(r"(docker\.io/)?(library/|valkey/)?|quay\.io/coreos/|gcr\.io/etcd-development/")
+"""Images of others with the same names, such as bitnami/redis, have other settings."""
+
+
+def stand_in(service: Service) -> Image:
+    """The stand-in for the image of a service. Raises UsageError if there is none."""
+    if service.build is not None:
+        return _project(service.build, service.working_dir)
+    publisher, slash, name = service.image.partition("@")[0].rpartition("/")
+    name = name.partition(":")[0]
+    if name in SERVERS and _PUBLISHERS.fullmatch(publisher + slash):
+        program, port, volume = SERVERS[name]
+        return Image(
+            origin=f"the installed {program} instead of the image {service.image}",
+            entrypoint=("/bin/sh", str(ENTRY_POINTS / ("postgres.sh" if name == "postgres" else "server.sh")), program),
+            working_dir=volume,
+            user="nobody",
+            ports=(port,),
+            volumes=(volume,),
+            server=program,
+            stop_signal=signal_of("INT" if name == "postgres" else ""),
+        )
+    if RUNTIMES.fullmatch(name) and (service.command or service.entrypoint):
+        return Image(origin=f"host programs instead of the image {service.image}")
+    raise UsageError(
+        f"image: {service.image} is not available locally, and no installed program can replace it: run `docker "
+        "compose pull`, or list a `docker save` archive in x-splitbrain.images"
+    )
+
+
+def program_of(server: str) -> Program:
+    """Where the program of a stand-in is looked for."""
+    places = [f"/usr/lib/postgresql/{version}/bin/{server}" for version in range(20, 9, -1) if server == "postgres"]
+    return Program(install="install it, or get its image with `docker compose pull`", places=places)
+
+
+def _project(build: Build, working_dir: str) -> Image:
+    """A copy of the folder is the working directory. The Dockerfile gives settings and places, but nothing is built."""
+    if not os.path.isdir(build.context):
+        raise UsageError(
+            f"build: {build.context} is not a directory, and no image was built: run `docker compose build`"
+        )
+    file = Path(build.context, build.dockerfile)
+    text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
+    plain = image = Image(origin="host programs, because no image was built")
+    stages: dict[str, Image] = {}
+    stage = ""
+    for instruction, argument in _instructions(text):
+        if instruction == "FROM":
+            if stage and stage == build.target:
+                break
+            parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
+            image, stage = stages.get(parent, plain), "".join(others[1:])
+        else:
+            image = stages[stage] = _after(image, instruction, argument, build.context)
+    home = next((each for each in (image.working_dir, working_dir) if each not in ("", "/")), build.context)
+    copies = {home: build.context, **image.copies, build.context: build.context}
+    return replace(image, working_dir=home, copies=copies)
+
+
+def _instructions(text: str) -> Iterator[tuple[str, str]]:
+    lines = re.sub(r"\\[ \t]*\r?\n", "", re.sub(r"(?m)^\s*#.*\n", "", text))
+    for instruction, argument in re.findall(r"(?m)^[ \t]*(\w+)[ \t]+(.*\S)", lines):
+        yield instruction.upper(), argument
+
+
+def _after(image: Image, instruction: str, argument: str, context: str) -> Image:
+    known = {**LINKED, **image.environment}
+    try:
+        match instruction:
+            case "CMD":
+                return replace(image, command=_command(argument))
+            case "ENTRYPOINT":
+                return replace(image, entrypoint=_command(argument))
+            case "STOPSIGNAL":
+                return replace(image, stop_signal=signal_of(argument))
+            case "WORKDIR":
+                folder = posixpath.join("/", image.working_dir, filled(argument, known).strip('"'))
+                return replace(image, working_dir=posixpath.normpath(folder))
+            case "COPY" if "--from" not in argument:
+                return replace(image, copies={**image.copies, **dict(_copies(image, filled(argument, known), context))})
+            case "ENV":
+                words = shlex.split(argument)
+                pairs = (
+                    [each.partition("=")[::2] for each in words]
+                    if "=" in words[0]
+                    else [(words[0], " ".join(words[1:]))]
+                )
+                return replace(image, environment={**image.environment, **filled(dict(pairs), known)})
+    except ValueError as error:
+        raise UsageError(f"build: `{instruction} {argument}` cannot be read ({error}): build the image") from None
+    return image
+
+
+def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, str]]:
+    """The targets and the sources of a COPY. A folder that is there already keeps its files, and gets further ones."""
+
+    def is_there(folder: str) -> bool:
+        return folder in (image.working_dir, *image.copies) or os.path.isdir(folder)
+
+    def placed(source: str, target: str) -> Iterator[tuple[str, str]]:
+        if os.path.exists(source) and not is_there(target):
+            yield target, source
+        elif os.path.isdir(source) and source != context:
+            for name in sorted(os.listdir(source)):
+                yield from placed(os.path.join(source, name), os.path.join(target, name))
+
+    *sources, written = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
+    target = os.path.normpath(os.path.join("/", image.working_dir, written))
+    for source in (os.path.normpath(f"{context}/{each}") for each in sources):
+        keeps_name = os.path.isfile(source) and (written.endswith("/") or is_there(target))
+        yield from placed(source, os.path.join(target, os.path.basename(source)) if keeps_name else target)
+
+
+def _command(argument: str) -> tuple[str, ...]:
+    try:
+        return tuple(map(str, json.loads(argument))) if argument.startswith("[") else ("/bin/sh", "-c", argument)
+    except ValueError:
+        return ("/bin/sh", "-c", argument)

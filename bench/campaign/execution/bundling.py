@@ -1,0 +1,78 @@
+"""Bundles the system of a campaign, with the files that its servers read."""
+
+import os
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from ...definition import catalogue
+from ...definition.paths import shown_path
+from ...definition.secret_files import is_likely_secret
+from ...definition.test import Test
+from ...definition.user_files import file_at, included, own_files, unbundled_data
+from ...runtimes.bundle import Bundle, bundle_of
+from ...runtimes.registry import runtime_kind_for
+from .job import Job
+from .loop import work_off
+from .pool import Limits, Pool
+
+PROBE_OPERATIONS: Final = 10
+
+
+class Bundler:
+    """Finds the files that servers need to start by simulating a short run of each test on this machine."""
+
+    def __init__(self, jobs: Sequence[Job], limits: Limits, note: Callable[[str], None]) -> None:
+        self._tests = [job.test for job in jobs]
+        self._note = note
+        self._inputs: set[str] = set()
+        self._reported: set[Path] = set()
+        probes = dict.fromkeys(_probe(test) for test in self._tests if _runs_project_programs(test))
+        with Pool(1, limits) as pool:
+            work_off(probes, pool, lambda row: self._inputs.update(row.inputs or ()), lambda: True)
+        self.bundle = self._pack()
+
+    def extend(self, inputs: Iterable[str]) -> None:
+        """Add files that later runs have read, such as a module that a server loads only during recovery."""
+        if added := set(inputs) - self._inputs:
+            self._inputs |= added
+            self.bundle = self._pack()
+
+    def _pack(self) -> Bundle:
+        self._report_omissions()
+        return bundle_of(self._tests, filter(None, map(file_at, self._inputs)))
+
+    def _report_omissions(self) -> None:
+        needed = {Path(os.path.abspath(path)) for path in self._inputs}
+        needed |= {file.path for test in self._tests for file in own_files(test)}
+        requested = {file.path for test in self._tests for file in included(test.include)}
+        mentioned = {path for test in self._tests for path in unbundled_data(test)}
+
+        secrets = set(filter(is_likely_secret, needed - requested)) - self._reported
+        data = {path for path in mentioned - needed if not is_likely_secret(path)} - self._reported
+        self._reported |= secrets | data
+        if secrets:
+            self._note(f"likely secrets are not bundled, although your system uses them: {_listed(secrets)}")
+        if data:
+            advice = f"if it needs them, pass --include {_listed(data)}"
+            self._note(f"your code refers to files that are not bundled; {advice}")
+
+
+def _runs_project_programs(test: Test) -> bool:
+    is_installed = catalogue.bundled(test.system) and not test.binaries
+    if is_installed or test.remote or catalogue.is_simulated_compose_file(test.system, test.world):
+        return False
+    kind = runtime_kind_for(test)
+    is_traced = kind.repeatable and kind.inspect is None
+    return is_traced or kind.can_be_simulated
+
+
+def _probe(test: Test) -> Job:
+    simulated = replace(test, world="simulated", network="loopback")
+    return Job(test=replace(simulated, seed=0, faults="none", schedule=(), plan=None, operations=PROBE_OPERATIONS))
+
+
+def _listed(paths: Iterable[Path]) -> str:
+    return ",".join(sorted(map(shown_path, paths)))

@@ -1,0 +1,78 @@
+"""Records with coverage.py which lines and branches of a system's own code a simulated run reaches."""
+
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache, partial
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from coverage import Coverage
+from coverage.exceptions import CoverageWarning
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+from splitbrain.systems import system as contract
+
+from ...definition import catalogue
+from ...definition.test import Test
+from ...runner.preparation import deploy, resolve
+from ...runtimes.registry import runtime_kind_for
+from ...runtimes.services.machine.modules import OURS, named_services
+from .row import Arcs
+
+BUNDLED: Final = Path(contract.__file__).resolve().parent
+ALGORITHMS: Final = ("*/*", "key_value.py", "replicated.py")
+SCAFFOLDING: Final = ("*/bugs.py", "*/invariants.py", "*/system.py", "external/*", "running/*", "services/*")
+"""The files in BUNDLED that have the code of systems, and the files among them that belong to the bench."""
+INSTALLED: Final = ("site-packages", "dist-packages")
+
+
+def require_traceable(test: Test) -> None:
+    """Raises UsageError unless the servers of the test are Python code that runs in this process."""
+    if runtime_kind_for(test).inspect is None or catalogue.is_solution(test.system):
+        raise UsageError(
+            f"--coverage needs a Python system in simulated mode, but the servers of {test.system} run in other "
+            "processes: remove the option"
+        )
+
+
+@contextmanager
+def traced(test: Test, arcs: Arcs) -> Iterator[None]:
+    """Add the arcs to `arcs` that the system's own code takes in this block."""
+    include, omit = _patterns(replace(test, seed=0))
+    coverage = Coverage(
+        data_file=None, config_file=False, branch=True, concurrency=["greenlet", "thread"], include=include, omit=omit
+    )
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", CoverageWarning)  # The report says so if nothing was measured.
+        with coverage.collect():
+            yield
+        data = coverage.get_data()
+    arcs.update({file: sorted(taken) for file in sorted(data.measured_files()) if (taken := data.arcs(file))})
+
+
+@cache
+def _patterns(test: Test) -> tuple[list[str], list[str]]:
+    """The files to include and to omit. A user's system is in the packages of its declaration and of its servers."""
+    declared = test.system if ":" in test.system else catalogue.system_names()[test.system]
+    if declared.startswith(f"{OURS}."):
+        return [f"{BUNDLED}/{each}" for each in ALGORITHMS], [f"{BUNDLED}/{each}" for each in SCAFFOLDING]
+    system, _ = resolve(test)
+    makers = (make.func if isinstance(make, partial) else make for make in deploy(system, test).servers.values())
+    modules = {declared.partition(":")[0], *(getattr(make, "__module__", OURS) for make in makers), *named_services()}
+    homes = sorted({home for module in modules for home in _homes(module.partition(".")[0])})
+    include = [f"{home}/*" if home.is_dir() else str(home) for home in homes]
+    return include, [f"{home}/**/{folder}/*" for home in homes for folder in INSTALLED]
+
+
+def _homes(package: str) -> tuple[Path, ...]:
+    """The folders of a package. A single module brings the files beside it, unless it is installed."""
+    spec = None if package in (OURS, "__main__") else find_spec(package)
+    if spec is not None and spec.submodule_search_locations:
+        return tuple(Path(folder).resolve() for folder in spec.submodule_search_locations)
+    if spec is None or not spec.has_location or spec.origin is None:
+        return ()
+    file = Path(spec.origin).resolve()
+    return (file if file.parent.name in INSTALLED else file.parent,)

@@ -1,0 +1,394 @@
+"""Runs tests on a Dask cluster.
+
+Every worker, whenever it joins, first gets a setup task, which checks its code. Batches of jobs are then pinned to the
+workers that have passed. If a worker is lost or frozen, its jobs are submitted again, and a late reply is ignored.
+"""
+
+import time
+import uuid
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import CancelledError, Future, wait
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from math import inf
+from pathlib import Path
+from queue import Empty, SimpleQueue
+from types import TracebackType
+from typing import Any, Final, Literal
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.errors import RunDirectoryError, UsageError
+
+from ...definition.paths import shown_path
+from ...runtimes.bundle import Bundle, relocated
+from . import dask_worker
+from .batches import Batch, BatchQueue
+from .dask_calls import CALL_TIMEOUT_SECONDS, connect, start_call
+from .dask_messages import TOPIC, Reply, setup_of, unpack
+from .job import Job, without_result
+from .loop import TICK
+from .pool import Limits
+from .row import DIED, ResultRow
+
+SCHEDULER_TIMEOUT_SECONDS: Final = 60
+WORKER_TIMEOUT_SECONDS: Final = 30
+"""A worker that has not responded to a ping for this long is frozen. It is used again if it recovers."""
+PING_INTERVAL_SECONDS: Final = 5
+POLL_SECONDS: Final = 1.0
+"""How often the scheduler is asked for its workers."""
+MOST_LOST_WORKERS: Final = 4
+"""A job is given up when so many workers have died with it. Dask's default is the same."""
+
+
+@dataclass
+class _Worker:
+    address: str
+    threads: int
+    state: Literal["joined", "setting up", "ready", "frozen"] = "joined"
+    refusal: str = ""
+    ping: Future[None] | None = None
+    pinged_at: float = -inf
+
+    @property
+    def is_usable(self) -> bool:
+        return self.state != "frozen" and not self.refusal
+
+
+@dataclass
+class _Task:
+    """A setup task has no batch."""
+
+    worker: _Worker
+    batch: Batch | None = None
+    download_seconds: float = CALL_TIMEOUT_SECONDS
+
+    @property
+    def jobs(self) -> list[Job]:
+        return self.batch.jobs if self.batch else []
+
+
+class Cluster:
+    """The workers of a Dask scheduler at an address such as `tcp://host:8786`. To be used in a `with` statement.
+
+    Raises UsageError if nobody answers there, or if it has workers and none of them can run these tests.
+    `early` is as for `Pool`. `warn` reports missing and excluded workers.
+    """
+
+    def __init__(
+        self,
+        address: str,
+        limits: Limits,
+        tests: Sequence[Job],
+        bundle: Bundle,
+        wait_for_workers: float,
+        early: Callable[[ResultRow], None] = lambda _: None,
+        warn: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._address, self._bundle, self._wait_for_workers = address, bundle, wait_for_workers
+        self._early, self._warn = early, warn
+        self._campaign = uuid.uuid4().hex
+        self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
+        self._restorations = {new: old for old, new in bundle.manifest.relocations.items()}
+        self._workers: dict[str, _Worker] = {}
+        self._queue = BatchQueue(len(tests))
+        self._running: dict[Any, _Task] = {}  # by Dask's futures
+        self._finished: SimpleQueue[Any] = SimpleQueue()
+        self._events: SimpleQueue[Any] = SimpleQueue()
+        self._early_rows: dict[int, ResultRow] = {}
+        self._rows: list[ResultRow] = []
+        self._warnings: list[str] = []
+        self._archive: Any = None
+        self._next_poll = 0.0
+        self._without_workers_since: float | None = None
+        self._client = connect(address)
+        try:
+            self._start()
+        except BaseException:
+            self.__exit__(None, None, None)
+            raise
+
+    def __enter__(self) -> "Cluster":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """Stop the running jobs, and download the failures that they have stored."""
+        if self._client.status == "running":
+            self._close_sessions()
+            for future, task in self._running.items():
+                if failed := [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]:
+                    with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
+                        _store(failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply))
+        with suppress(OSError):  # as it is when the scheduler is gone
+            self._client.close(timeout=CALL_TIMEOUT_SECONDS)
+
+    @property
+    def busy(self) -> bool:
+        """Whether any job is unfinished."""
+        return bool(self._queue.batches) or any(task.batch for task in self._running.values())
+
+    @property
+    def threads(self) -> int:
+        """How many tests its workers can run at once."""
+        return sum(worker.threads for worker in self._workers.values() if worker.is_usable)
+
+    def takes(self, job: Job) -> bool:
+        """Whether a thread is free for it. One job is always taken, so that `wait` notices missing workers."""
+        return self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads()) or not self.busy
+
+    def begin(self, job: Job) -> None:
+        """Queue it. The next `wait` submits it."""
+        self._queue.add(job)
+
+    def wait(self, seconds: float) -> Sequence[ResultRow]:
+        """The tests that are over. Raises ConnectionError if the scheduler is gone, or has no workers for too long."""
+        self._require_workers()
+        self._step(seconds)
+        while self._warnings:
+            self._warn(self._warnings.pop(0))
+        rows, self._rows = self._rows, []
+        return rows
+
+    def _start(self) -> None:
+        """Wait until one of the present workers is ready."""
+        with self._connected():
+            try:
+                self._client.run_on_scheduler(dask_worker.ping, callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
+            except OSError:
+                raise
+            except Exception as error:
+                raise UsageError(f"the scheduler {self._address} {_not_installed(error)}") from None
+            self._client.subscribe_topic(TOPIC, self._events.put)
+        self._step(0)
+        while self.threads and not self._free_threads():
+            self._step(TICK)
+        if self._workers and not self.threads:
+            others = f"; the other {len(self._workers) - 1} cannot run the tests either" * (len(self._workers) > 1)
+            raise UsageError(self._warnings[0] + others)
+
+    def _step(self, seconds: float) -> None:
+        if self._client.status != "running":
+            raise ConnectionError(f"{self._address}: the scheduler is gone")
+        with self._connected():
+            if time.monotonic() >= self._next_poll:
+                self._poll_workers()
+            for worker in self._workers.values():
+                self._monitor(worker)
+            for worker in self._free_threads()[: len(self._queue.batches)]:
+                self._submit_batch(worker, self._queue.batches.popleft())
+            with suppress(Empty):
+                self._collect(self._finished.get(timeout=seconds))
+        while not self._events.empty():
+            _, (campaign, line) = self._events.get()
+            if campaign == self._campaign:
+                self._report_early(self._decoded(line))
+
+    # Workers
+
+    def _poll_workers(self) -> None:
+        self._next_poll = time.monotonic() + POLL_SECONDS
+        present = self._client.nthreads(callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
+        lost = [worker for address, worker in self._workers.items() if address not in present]
+        self._workers = {each: self._workers.get(each) or _Worker(each, present[each]) for each in present}
+        for worker in lost:
+            self._abandon(worker, f"the worker {worker.address} was lost")
+
+    def _monitor(self, worker: _Worker) -> None:
+        """Send the worker's next ping, or handle the response or timeout of its last one."""
+        elapsed = time.monotonic() - worker.pinged_at
+        if worker.ping is None:
+            if elapsed > PING_INTERVAL_SECONDS and self._is_needed(worker):
+                worker.ping = start_call(self._client, worker.address, dask_worker.ping)
+                worker.pinged_at = time.monotonic()
+        elif worker.ping.done():
+            error, worker.ping = worker.ping.exception(), None
+            if isinstance(error, OSError):
+                self._mark_frozen(worker)
+            elif error is not None:
+                self._exclude(worker, worker.address, f"it {_not_installed(error)}")
+            elif worker.state in ("joined", "frozen") and not worker.refusal:
+                self._submit_setup(worker)
+        elif elapsed > WORKER_TIMEOUT_SECONDS:
+            self._mark_frozen(worker)
+
+    def _is_needed(self, worker: _Worker) -> bool:
+        """An excluded worker may still be running batches in its other threads."""
+        return not worker.refusal or any(task.worker is worker for task in self._running.values())
+
+    def _mark_frozen(self, worker: _Worker) -> None:
+        if worker.state != "frozen":
+            worker.state = "frozen"
+            reason = f"the worker {worker.address} does not respond"
+            self._warnings.append(f"{reason}: it gets no tests until it recovers or you restart it")
+            self._abandon(worker, reason)
+
+    def _abandon(self, worker: _Worker, reason: str) -> None:
+        """Reschedule the worker's jobs. Restart the other setup tasks, which may wait for its copy of the bundle."""
+        self._archive = None
+        for future, task in [*self._running.items()]:
+            if task.worker is worker:
+                self._retry(future, reason)
+            elif task.batch is None:
+                self._retry(future, reason)
+                self._submit_setup(task.worker)
+
+    def _close_sessions(self) -> None:
+        workers = [worker for worker in self._workers.values() if worker.state != "frozen"]
+        calls = {start_call(self._client, each.address, dask_worker.close, self._campaign): each for each in workers}
+        for call in wait(calls, CALL_TIMEOUT_SECONDS).not_done:
+            call.cancel()
+            self._warn(f"the worker {calls[call].address} does not respond: restart it")
+        for worker in self._workers.values():
+            if worker.ping is not None:
+                worker.ping.cancel()
+
+    def _free_threads(self) -> list[_Worker]:
+        """Each ready worker, once for every thread without a task."""
+        used = Counter(task.worker.address for task in self._running.values())
+        ready = (worker for worker in self._workers.values() if worker.state == "ready" and not worker.refusal)
+        return [worker for worker in ready for _ in range(worker.threads - used[worker.address])]
+
+    def _exclude(self, worker: _Worker, name: str, reason: str) -> None:
+        if not worker.refusal:
+            worker.refusal = reason
+            self._warnings.append(f"the worker {name} gets no tests: {reason}")
+
+    def _require_workers(self) -> None:
+        if self.threads:
+            self._without_workers_since = None
+        elif self._without_workers_since is None:
+            self._without_workers_since = time.monotonic()
+            self._warn(f"{self._address} has no usable workers; waiting up to {self._wait_for_workers:g} s for one")
+            self._demand = self._client.submit(int, pure=False)  # An adaptive cluster starts workers only for tasks.
+        elif time.monotonic() - self._without_workers_since > self._wait_for_workers:
+            raise ConnectionError(
+                f"{self._address} has no usable workers: start `dask worker {self._address}`, "
+                "or increase --wait-for-workers"
+            )
+
+    # Tasks
+
+    def _upload_bundle(self, worker: _Worker) -> Any:
+        """Return the bundle as a task's result. It is uploaded to one worker, from which the others fetch it."""
+        if self._archive is None:
+            with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
+                self._archive = self._client.submit(bytes, self._bundle.archive, workers=[worker.address], pure=False)
+        return self._archive
+
+    def _submit_setup(self, worker: _Worker, archive: Any = None) -> None:
+        worker.state = "setting up"
+        self._submit(_Task(worker), dask_worker.set_up, self._setup, archive)
+
+    def _submit_batch(self, worker: _Worker, batch: Batch) -> None:
+        jobs = [replace(job, directory=_shown(job.directory), held_in=_shown(job.held_in)) for job in batch.jobs]
+        message = relocated(msgspec.json.encode(jobs), self._bundle.manifest.relocations)
+        self._submit(_Task(worker, batch), dask_worker.run_batch, self._campaign, message)
+
+    def _submit(self, task: _Task, function: Callable[..., bytes], *arguments: object) -> None:
+        future = self._client.submit(function, *arguments, workers=[task.worker.address], pure=False)
+        self._running[future] = task
+        future.add_done_callback(self._finished.put)
+
+    def _collect(self, future: Any) -> None:
+        if (task := self._running.get(future)) is None:  # Its jobs have been submitted again.
+            return
+        worker, status = task.worker, future.status
+        if status == "cancelled":
+            raise CancelledError("it has cancelled a task")
+        if status != "finished":
+            reason = repr(future.exception()) if status == "error" else f"the worker {worker.address} was lost"
+            self._retry(future, reason)
+            if status == "error":
+                self._exclude(worker, worker.address, reason)
+            elif task.batch is None:
+                self._submit_setup(worker)
+            return
+        try:
+            reply = msgspec.msgpack.decode(future.result(task.download_seconds), type=Reply)
+        except TimeoutError:  # The reply is large, or its worker has just died. The next poll tells which.
+            task.download_seconds *= 2
+            self._finished.put(future)
+            return
+        del self._running[future]
+        self._accept_rows(task.jobs, reply)
+        if reply.refusal:
+            self._exclude(worker, reply.worker, reply.refusal)
+        elif reply.needs_bundle:
+            self._submit_setup(worker, self._upload_bundle(worker))
+        elif reply.needs_setup and worker.state == "ready":
+            self._submit_setup(worker)
+        elif task.batch is None:
+            worker.state = "ready"
+
+    def _accept_rows(self, jobs: Sequence[Job], reply: Reply) -> None:
+        _store(jobs, reply)
+        for job, line in zip(jobs, reply.rows, strict=False):
+            row = _with_local_directory(self._decoded(line), job)
+            self._queue.learn(job, row)
+            self._early_rows.pop(job.number, None)
+            self._rows.append(row)
+        for job in jobs[len(reply.rows) :]:
+            self._queue.add(job)
+
+    def _retry(self, future: Any, reason: str) -> None:
+        """Give up a task and queue its jobs again. A failure in real time is kept instead, as it may not recur."""
+        task = self._running.pop(future)
+        future.release()
+        lost_workers = task.batch.lost_workers + 1 if task.batch else 0
+        for job in reversed(task.jobs):
+            is_last_try = lost_workers >= MOST_LOST_WORKERS
+            if job.number in self._early_rows and (job.alone or is_last_try):
+                known = self._early_rows.pop(job.number)
+                self._rows.append(replace(known, directory="", warnings=(f"the verdict stands, but {reason}",)))
+            elif is_last_try:
+                self._rows.append(replace(without_result(job, DIED, reason), worker=task.worker.address))
+            else:
+                self._queue.retry_alone(job, lost_workers)
+
+    def _report_early(self, row: ResultRow) -> None:
+        """An event can arrive after the reply of its batch, and is then ignored."""
+        for job in (job for task in self._running.values() for job in task.jobs if job.number == row.number):
+            self._early_rows[job.number] = _with_local_directory(row, job)
+            self._early(self._early_rows[job.number])
+
+    def _decoded(self, line: bytes) -> ResultRow:
+        return msgspec.json.decode(relocated(bytes(line), self._restorations), type=ResultRow)
+
+    @contextmanager
+    def _connected(self) -> Iterator[None]:
+        """Raise ConnectionError for any error that says that the scheduler is gone."""
+        try:
+            yield
+        except RunDirectoryError:
+            raise
+        except Exception as error:  # A client that has lost its scheduler raises errors of several types.
+            if isinstance(error, OSError | CancelledError) or self._client.status != "running":
+                raise ConnectionError(
+                    f"{self._address}: the scheduler is gone: {str(error) or 'no response'}"
+                ) from None
+            raise
+
+
+def _not_installed(error: BaseException) -> str:
+    return f"cannot load Splitbrain ({error}): install this version of splitbrain[cluster] there"
+
+
+def _shown(path: str | None) -> str | None:
+    return path and shown_path(Path(path).resolve())
+
+
+def _store(jobs: Sequence[Job], reply: Reply) -> None:
+    """Write the run directories that these jobs have asked for."""
+    for job in jobs:
+        for path in (_shown(job.directory), _shown(job.held_in)):
+            if path is not None and path in reply.directories:
+                unpack(reply.directories[path], Path(path))
+
+
+def _with_local_directory(row: ResultRow, job: Job) -> ResultRow:
+    return replace(row, directory=job.directory or "") if row.directory else row

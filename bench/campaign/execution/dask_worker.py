@@ -1,0 +1,242 @@
+"""A campaign's tasks on a Dask worker: `set_up` unpacks and checks the bundle, and `run_batch` runs jobs with it.
+
+Dask's process outlives many versions of an adapter, so only child processes import the user's code.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+from splitbrain.reports.events.files import as_json
+from splitbrain.support.loading import resolve
+from splitbrain.systems.temporary import root
+
+from ...definition.catalogue import without_loading
+from ...definition.paths import staged_path
+from ...runtimes.bundle import Bundle, file_hash
+from . import inventory
+from .dask_messages import BATCH_SECONDS, TOPIC, Directories, Reply, Setup, packed
+from .job import Job
+from .loop import TICK
+from .pool import Pool, Project
+from .row import ResultRow
+
+CACHED_BUNDLES: Final = 4
+ABANDONED_AFTER: Final = 3600
+"""Seconds without a batch after which a campaign is assumed to have been killed."""
+
+_sessions: Final[dict[str, "_Session"]] = {}
+
+
+def set_up(message: bytes, archive: bytes | None = None) -> bytes:
+    """Prepare this worker for a campaign, or reply why it cannot take part."""
+    setup = msgspec.msgpack.decode(message, type=Setup)
+    for campaign, session in [*_sessions.items()]:
+        if campaign == setup.campaign or session.is_abandoned:
+            close(campaign)
+    try:
+        bundle = _cached(setup.bundle, archive)
+        if bundle is None:
+            return _reply(needs_bundle=True)
+        _sessions[setup.campaign] = _Session(setup, bundle)
+    except (UsageError, OSError) as error:
+        return _reply(refusal=str(error))
+    return _reply()
+
+
+def run_batch(campaign: str, jobs: bytes) -> bytes:
+    """Run a JSON list of jobs in order."""
+    if (session := _sessions.get(campaign)) is None:  # The worker has restarted under the same address.
+        return _reply(needs_setup=True)
+    with without_loading():
+        return session.run(msgspec.json.decode(jobs, type=list[Job]))
+
+
+def ping() -> None:
+    """Show that this worker responds and can load Splitbrain. A task that it cannot unpickle could crash it."""
+
+
+def close(campaign: str) -> None:
+    """Stop the jobs of a campaign and remove its files, if there are any."""
+    if session := _sessions.pop(campaign, None):
+        session.close()
+
+
+class _Session:
+    """The files and processes of one campaign, shared by the worker's threads. Raises UsageError if code differs."""
+
+    def __init__(self, setup: Setup, bundle: Bundle) -> None:
+        self._setup = setup
+        self._folder = Path(tempfile.mkdtemp(prefix="splitbrain-", dir=_worker().local_directory)).resolve()
+        try:
+            has_checkout = setup.checkout and all(file_hash(path) == each for path, each in setup.checkout.items())
+            directory = Path.cwd() if has_checkout or setup.needs_checkout else bundle.unpack(self._folder / "bundle")
+            self._project = Project(directory, bundle.manifest.import_path, setup.exports_import_path)
+            self._hashes = self._checked_inventory().local_files
+        except BaseException:
+            shutil.rmtree(self._folder, ignore_errors=True)
+            raise
+        self._verified: dict[str, object] = {}
+        self._lock = threading.Lock()
+        self._idle_pools: list[Pool] = []
+        self._batches, self._last_used, self._is_closed = 0, time.monotonic(), False
+
+    @property
+    def is_abandoned(self) -> bool:
+        return not self._batches and time.monotonic() - self._last_used > ABANDONED_AFTER
+
+    def close(self) -> None:
+        """If batches are running, the last one calls this again."""
+        with self._lock:
+            self._is_closed = True
+            while self._idle_pools:
+                self._idle_pools.pop().__exit__(None, None, None)
+            if not self._batches:
+                shutil.rmtree(self._folder, ignore_errors=True)
+
+    def run(self, jobs: Sequence[Job]) -> bytes:
+        """A batch that takes much longer than planned returns early, so that other workers can share the rest."""
+        rows: list[ResultRow] = []
+        directories: Directories = {}
+        deadline = time.monotonic() + 2 * BATCH_SECONDS
+
+        def publish(row: ResultRow) -> None:
+            if not any(each.found_by for each in rows):  # An event for every failure would undo the batching.
+                _worker().log_event(TOPIC, (self._setup.campaign, self._encoded(row)))
+
+        with self._pool(publish) as pool:
+            changed = self._changed_file()
+            for job in jobs:
+                if changed or self._is_closed or (rows and time.monotonic() > deadline):
+                    break
+                row, written = self._run_job(job, pool)
+                changed = self._changed_file()
+                if not changed:
+                    rows += [] if row is None else [row]
+                    directories |= written
+        refusal = f"{changed} has changed during the campaign" if changed else ""
+        return _reply(rows=[*map(self._encoded, rows)], directories=directories, refusal=refusal)
+
+    def _run_job(self, job: Job, pool: Pool) -> tuple[ResultRow | None, Directories]:
+        """There is no row if the campaign is interrupted, but the job may have stored a failure by then."""
+        staging = self._folder / str(threading.get_ident())
+        directory, held_in = (path and staged_path(staging, path) for path in (job.directory, job.held_in))
+        row = None
+        with _machine(job):
+            pool.begin(replace(job, directory=directory, held_in=held_in))
+            while row is None and not self._is_closed:
+                row = next(iter(pool.wait(TICK)), None)
+            if row is None:
+                pool.kill()
+        outputs = {job.directory: directory if row is None else row.directory, job.held_in: held_in}
+        written = {path: packed(Path(here)) for path, here in outputs.items() if path and here and os.path.isdir(here)}
+        shutil.rmtree(staging, ignore_errors=True)
+        return row, written
+
+    def _encoded(self, row: ResultRow) -> bytes:
+        """The row, with the coordinator's paths in its coverage data and error messages."""
+        here, there = (as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root))
+        return as_json(replace(row, worker=_name())).replace(here, there)
+
+    def _changed_file(self) -> str | None:
+        """A file that no longer has its hash. Files are read again only if their metadata has changed."""
+        for path, digest in self._hashes.items():
+            try:
+                status = os.stat(path)
+            except OSError:
+                return path
+            version = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+            if self._verified.get(path) != version and file_hash(path) != digest:
+                return path
+            self._verified[path] = version
+        return None
+
+    def _checked_inventory(self) -> inventory.Inventory:
+        output = self._folder / "inventory.json"
+        done = subprocess.run(
+            [sys.executable, "-m", inventory.__name__, output],
+            input=self._setup.tests,
+            capture_output=True,
+            cwd=self._project.directory,
+            env={**os.environ, "PYTHONPATH": self._project.search_path()},
+        )
+        if done.returncode:
+            last_line = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+            raise UsageError(last_line or f"loading the tests ended with exit code {done.returncode}")
+        found = msgspec.json.decode(output.read_bytes(), type=inventory.Inventory)
+        if mismatches := "; ".join(dict.fromkeys(inventory.mismatches(self._setup.inventory, found))):
+            raise UsageError(f"its code differs ({mismatches}): install the same versions there")
+        return found
+
+    @contextmanager
+    def _pool(self, early: Callable[[ResultRow], None]) -> Iterator[Pool]:
+        """A process for one batch. It is reused, because starting Python takes longer than many runs."""
+        with self._lock:
+            self._batches += 1
+            pool = self._idle_pools.pop() if self._idle_pools else Pool(1, self._setup.limits, project=self._project)
+        pool.early = early
+        try:
+            yield pool
+        finally:
+            if pool.busy:
+                pool.kill()
+            with self._lock:
+                self._batches -= 1
+                self._last_used = time.monotonic()
+                self._idle_pools.append(pool)
+            if self._is_closed:
+                self.close()
+
+
+def _cached(digest: str, archive: bytes | None) -> Bundle | None:
+    """The bundle with this hash, if it has been sent now or earlier."""
+    file = Path(_worker().local_directory, "splitbrain-bundles", f"{digest}.zip")
+    if archive is None:
+        with suppress(OSError):
+            bundle = Bundle(file.read_bytes())
+            return bundle if bundle.digest == digest else None
+        return None
+    file.parent.mkdir(exist_ok=True)
+    file.write_bytes(archive)
+    with suppress(OSError):  # Another campaign may be removing them too.
+        for old in sorted(file.parent.iterdir(), key=os.path.getmtime)[:-CACHED_BUNDLES]:
+            old.unlink()
+    return Bundle(archive)
+
+
+def _reply(**fields: Any) -> bytes:
+    return msgspec.msgpack.encode(Reply(worker=_name(), **fields))
+
+
+def _name() -> str:
+    worker = _worker()
+    return str(worker.address) if worker.name == worker.address else f"{worker.name} ({worker.address})"
+
+
+def _worker() -> Any:
+    return resolve("distributed:get_worker")()
+
+
+@contextmanager
+def _machine(job: Job) -> Iterator[None]:
+    """Share this machine with other tests, or have it alone, whichever workers it has."""
+    if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
+        yield
+        return
+    import fcntl
+
+    with open(root().with_suffix(".lock"), "a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX if job.alone else fcntl.LOCK_SH)
+        yield

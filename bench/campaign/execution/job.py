@@ -1,0 +1,300 @@
+"""One test as a job for a worker process, and the function that runs the job."""
+
+import time
+from collections.abc import Callable
+from dataclasses import replace as changed
+from math import inf
+from pathlib import Path
+from shutil import rmtree
+from typing import Final
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.failure import cause, cause_formerly, first_sign
+from splitbrain.reports.model.legacy import released_wording
+from splitbrain.support.processor_time import processor_time
+from splitbrain.support.tracebacks import line_of
+
+from ...checking.inconclusive import TRY_OTHER_SEEDS
+from ...definition.catalogue import reading_once
+from ...definition.input_files import input_hashes
+from ...definition.test import Test
+from ...investigation import Investigation
+from ...run import Progress, Recording, RunResult, run, store
+from ...runner.plan_kind import strategy_name
+from ...runner.replay_command import command, replay_command
+from ...runtimes.registry import runtime_kind_for
+from ...search.cost_accounting import work_of
+from ...search.run_coverage import sites_of
+from ...search.search_run import SearchRun
+from ...search.strategies import STRATEGIES
+from ...time_budget import TimeBudget
+from ...verdict_guard import VerdictGuard
+from .row import ERROR, NOT_STARTED, Arcs, RerunRow, ResultRow
+
+OUT_OF_TIME: Final = "the campaign ran out of time"
+
+
+class Job(msgspec.Struct, frozen=True, kw_only=True):
+    """A test to be run, the `number`-th of its plan.
+
+    It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
+    others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
+    With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
+    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
+    aimed run or a walk that fails is replaced by the simplest one that does so too, unless its key is among the
+    `unplaced`. `fixed` names the fields of the test that the user has given, and `effort` what a search has planned.
+    """
+
+    number: int = 0
+    test: Test
+    directory: str | None = None
+    keep_valid: bool = False
+    keep_data: bool = False
+    pcap: bool = False
+    coverage: bool = False
+    budget: tuple[float | None, int | None, int | None] = (None, None, None)
+    shrink_seconds: float = 0.0
+    wall_seconds: float | None = None
+    blames: bool = False
+    unplaced: tuple[str, ...] = ()
+    held_in: str | None = None
+    """Where a job without a `directory` stores its failure at once, in case its campaign does not come to keep it."""
+    fixed: tuple[str, ...] = ()
+    effort: SearchCost | None = None
+
+    @property
+    def alone(self) -> bool:
+        """Whether nothing else may run on the machine meanwhile: in real time, load turns into timeouts."""
+        return not runtime_kind_for(self.test).repeatable
+
+
+@reading_once()
+def carry_out(
+    job: Job,
+    progress: Callable[[Progress], None] | None = None,
+    tell: Callable[[RunResult], None] | None = None,
+    early: Callable[[ResultRow], None] = lambda _: None,
+) -> ResultRow:
+    """Run the test in this process. A system that does not start is graded so, an interrupted run too.
+
+    `tell` is given the result, if there is one. `early` gets the row of a failure as soon as that is known, and again
+    when it changes. Until then, anything else raises as in `splitbrain.run`.
+    """
+    work = _Work(job, progress, early)
+    if not job.coverage:
+        return work.finish(tell)
+    from .code_coverage import traced  # coverage.py is slow to load
+
+    arcs: Arcs = {}
+    with traced(job.test, arcs):
+        row = work.finish(tell)
+    return replace(row, arcs=arcs)
+
+
+class _Work:
+    """A job while it runs."""
+
+    def __init__(
+        self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[ResultRow], None]
+    ) -> None:
+        self._job, self._progress, self._early = job, progress, early
+        self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
+        self._result: RunResult | None = None
+        self._searched: SearchRun | None = None
+        self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
+
+    def finish(self, tell: Callable[[RunResult], None] | None) -> ResultRow:
+        job, shrinking, others = self._job, "", list[RunResult]()
+        aftermath = VerdictGuard("locating and tracing the failure", self._has_failed)
+        try:
+            with aftermath:
+                result = self._run_and_blame()
+                self._result = result
+                if job.shrink_seconds:
+                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._investigation)
+        except ContractError as error:
+            return self._timed(without_result(job, NOT_STARTED, str(error)))
+        assert self._result is not None
+        with aftermath:
+            others = self._investigation.other_failures(self._result, self._result.directory)
+        result = changed(
+            self._result,
+            unwritten=(*self._result.unwritten, *aftermath.notes),
+            interrupted=self._result.interrupted or aftermath.interrupted,
+        )
+        if tell is not None:
+            tell(result)
+        row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
+        return replace(row, shrinking="; ".join(aftermath.notes) or shrinking) if job.shrink_seconds else row
+
+    def _run_and_blame(self) -> RunResult:
+        job = self._job
+        search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.blames else None
+        if search_run is None:
+            return self._run(job.test, job.directory, tell=self._know)
+        folder = None if job.directory is None else Path(job.directory).parent
+        self._searched = searched = search_run(self._run_unkept, self._investigation, self._know, folder)
+        searched.effort = job.effort or searched.effort
+        searched.judge(job.test)
+        searched.find_place(job.unplaced)
+        searched.keep(self._run_again)
+        return searched.result
+
+    def _run_unkept(self, test: Test) -> RunResult:
+        return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
+
+    def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
+        record = result.record
+        recording = Recording(
+            result.test.plan,
+            replay_command(wanted),
+            trial_log=record.event_log,
+            warnings=record.warnings,
+            ignored=record.ignored,
+        )
+        return self._run(result.test, str(wanted), recording)
+
+    def _run(
+        self,
+        test: Test,
+        directory: str | None,
+        recording: Recording | None = None,
+        tell: Callable[[RunResult], None] | None = None,
+    ) -> RunResult:
+        job = self._job
+        return run(
+            test,
+            directory,
+            self._progress_of("to record logs and the trace"),
+            Budget(*job.budget),
+            job.pcap,
+            tell=tell,
+            keep_valid=job.keep_valid,
+            keep_data=job.keep_data,
+            recording=recording,
+        )
+
+    def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:
+        """A repeat of a failed run says that it is one."""
+        return self._investigation.progress_of_rerun(purpose) if self._has_failed() else self._progress
+
+    def _know(self, result: RunResult) -> None:
+        had_failed, self._result = self._has_failed(), result
+        try:
+            if (held := self._job.held_in) and result.found_by and not result.next:
+                rmtree(held, ignore_errors=True)
+                store(result, Path(held))
+        finally:
+            if had_failed or result.found_by:
+                self._early(self._row(result))
+
+    def _has_failed(self) -> bool:
+        return self._result is not None and bool(self._result.found_by)
+
+    def _row(self, result: RunResult) -> ResultRow:
+        job, searched = self._job, self._searched
+        row = _row(job, result, searched.sites if searched else sites_of(result))
+        row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
+        if job.effort:
+            row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
+        return self._timed(row)
+
+    def _timed(self, row: ResultRow) -> ResultRow:
+        return replace(
+            row,
+            started=round(self._started, 3),
+            seconds=round(time.monotonic() - self._begun, 4),
+            cpu=round(processor_time() - self._cpu, 4),
+        )
+
+
+def _second(job: Job, result: RunResult) -> RerunRow:
+    """The row of a repeat that has failed in another way."""
+    row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
+    return RerunRow(**asdict(row), of=str(job.number), repeats="second", test=result.test)
+
+
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: Investigation) -> str:
+    """Shrink a run that has failed, and return why that ended early; "" if it did not.
+
+    The smallest run must be explained and kept too, which takes less time.
+    """
+    from ...shrinking.stored_run import shrink_and_save  # Most jobs do without it.
+
+    if not result.found_by or result.directory is None or result.unwritten:
+        return "the run could not be saved"
+    left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
+    if left <= 0:
+        return OUT_OF_TIME
+    investigation.allowance = TimeBudget(job.shrink_seconds, left)
+    smallest, finished = shrink_and_save(result, result.directory, investigation)
+    if finished:
+        return "" if smallest is not None else "no shrink attempt failed in the same way"
+    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
+
+
+def without_result(job: Job, grade: str, sentence: str) -> ResultRow:
+    """The row of a test that came to no result."""
+    test = job.test
+    return ResultRow(
+        number=job.number,
+        system=test.system,
+        workload=test.workload,
+        faults=test.faults,
+        bug=test.bug,
+        options=test.options,
+        world=test.world,
+        servers=test.servers,
+        seed=test.seed,
+        grade=grade,
+        cause=f"{grade}: {normalize_message(released_wording(sentence))}",
+        sentence=sentence,
+        command=command(test),
+        plan=test.plan,
+        effort=job.effort or msgspec.UNSET,
+    )
+
+
+def broken(job: Job, error: Exception) -> ResultRow:
+    """The row of a test in which Splitbrain itself has failed."""
+    return without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
+
+
+def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
+    record = result.record
+    passed, sign = record.grade == "valid", first_sign(result)
+    return replace(
+        without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
+        options=result.test.options,
+        servers=result.test.servers,
+        seed=result.test.seed,
+        key=sign.key if sign else "",
+        origin=sign.origin if sign else None,
+        failure=sign.name if sign else "",
+        failed_operation=sign.operation if sign else "",
+        failed_at=sign.time if sign else None,
+        cause=cause(result),
+        formerly=cause_formerly(result),
+        found_by=result.found_by,
+        operations=len(result.history.operations),
+        faults_hit=sum(effect.count > 0 for effect in record.effects),
+        command="" if passed else record.command,
+        directory="" if result.directory is None else str(result.directory),
+        warnings=result.unwritten,
+        tested=record.tested,
+        assertions=record.assertions,
+        run_warnings=record.warnings,
+        doubts=record.doubts,
+        caveats=record.caveats,
+        reason_code=record.reason_code,
+        ignored=record.ignored,
+        sites=sites,
+        plan=None if passed else result.test.plan,
+    )

@@ -1,0 +1,221 @@
+"""The directory of a campaign, from which a campaign that was killed can be resumed.
+
+runs/<name>.html                leads to the page of the newest campaign of that name
+runs/<name>/                    the next campaign of that name is <name>-2, and so on
+    campaign.json               the plan, and the code that ran it
+    results.jsonl               a line for each test that is over, written at once
+    repeats.jsonl               the same for the repeats of examples
+    causes.json                 the causes that the next campaign is to remember
+    index.html                  all of it to look at
+    <run id>/                   runs that were kept
+    held/<number>/              failures of simulated servers without their logs, until the campaign has kept them
+"""
+
+import re
+import shutil
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from types import TracebackType
+from typing import IO, Final, TypeVar
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.events.files import as_json
+from splitbrain.reports.model import legacy
+from splitbrain.support import output_file
+from splitbrain.support.file_lock import try_lock
+
+from ...runtimes.provenance import Provenance
+from ...storage.file_names import CAMPAIGN
+from ...storage.saved_runs import decoded
+from .plan import CampaignPlan
+from .row import VERSION, RerunRow, ResultRow
+
+PAGE: Final = "index.html"
+HELD: Final = "held"
+ROWS: Final = "results.jsonl"
+REPEATS: Final = "repeats.jsonl"
+
+R = TypeVar("R", bound=ResultRow)
+
+
+class Labels(msgspec.Struct, frozen=True, kw_only=True):
+    """The `name` of a campaign, the declared `names` of its systems, and its `known` causes.
+
+    Releases up to 0.5 stored none of these.
+    """
+
+    name: str = ""
+    names: dict[str, str] = {}
+    known: tuple[str, ...] = ()
+
+
+class CampaignMetadata(Labels, frozen=True, kw_only=True):
+    """The content of `campaign.json`. `provenance` has what the tests of each system depend on."""
+
+    version: int = VERSION
+    plan: CampaignPlan
+    provenance: Mapping[str, Provenance]
+
+
+class Store:
+    """Takes down what became of each test. To be used in a `with` statement; nobody else can write there meanwhile.
+
+    Raises RunDirectoryError if it cannot be written, or is in use.
+    """
+
+    def __init__(self, directory: Path, file: str = ROWS) -> None:
+        self._path = directory / file
+        try:
+            self._file: IO[bytes] = open(self._path, "ab", buffering=0)  # noqa: SIM115 (closed in __exit__)
+        except OSError as error:
+            raise RunDirectoryError(f"{self._path}: cannot be written: {error.strerror}") from None
+        if not try_lock(self._file):
+            self._file.close()
+            raise RunDirectoryError(f"{directory}: this campaign is still running")
+        self._size = _whole(self._path)
+        self._file.truncate(self._size)  # a line that was not written to its end
+
+    def __enter__(self) -> "Store":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._file.close()
+
+    def write(self, row: ResultRow) -> None:
+        """Write a line, whole or not at all."""
+        line = as_json(row) + b"\n"
+        try:
+            written = 0
+            while written < len(line):
+                written += self._file.write(line[written:]) or 0
+        except OSError as error:
+            with suppress(OSError):
+                self._file.truncate(self._size)
+            what = f"{self._path}: cannot be written: {error.strerror}"
+            raise RunDirectoryError(
+                f"{what}; finished runs are saved: free some space and continue with --resume"
+            ) from None
+        self._size += len(line)
+
+
+def held_place(campaign: Path, number: int) -> Path:
+    """Where the failure of a test is stored until it is kept."""
+    return campaign / HELD / str(number)
+
+
+def create(runs: Path, about: CampaignMetadata) -> Path:
+    """A directory for a new campaign, whole or not at all. Raises RunDirectoryError if that cannot be."""
+    data = msgspec.json.format(msgspec.json.encode(about, order="deterministic"), indent=2)
+    name = about.name
+    last = max(_found(runs, name), default=0)  # there may be gaps: old ones are removed
+    for number in count(last + 1):
+        path = runs / (name if number == 1 else f"{name}-{number}")
+        try:
+            path.mkdir(parents=True)
+        except FileExistsError:
+            continue
+        except OSError as error:
+            raise RunDirectoryError(f"{path}: cannot be created: {error.strerror}") from None
+        try:
+            output_file.write(path / CAMPAIGN, [data, b"\n"])
+        except OSError as error:
+            shutil.rmtree(path, ignore_errors=True)
+            raise RunDirectoryError(f"{path}: cannot be written: {error.strerror}") from None
+        return path
+    raise AssertionError("there is always a next number")
+
+
+def campaigns(runs: Path, name: str) -> list[Path]:
+    """The campaigns of that name, the newest last."""
+    return [path for _, path in sorted(_found(runs, name).items())]
+
+
+def read_about(directory: Path) -> CampaignMetadata:
+    """What ran there. Raises RunDirectoryError if it cannot be read."""
+    path = directory / CAMPAIGN
+    try:
+        about = msgspec.json.decode(path.read_bytes(), type=CampaignMetadata)
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    except msgspec.DecodeError as error:
+        raise RunDirectoryError(f"{path}: not a valid campaign file: {error}") from None
+    if about.version > VERSION:
+        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade to read it")
+    return about
+
+
+def read_labels(directory: Path) -> Labels:
+    """The labels of a campaign; empty if they cannot be read. Unlike `read_about`, it loads no system."""
+    return decoded(directory / CAMPAIGN, Labels) or Labels()
+
+
+def read_rows(directory: Path) -> Iterator[ResultRow]:
+    """What became of the tests, in the order in which they were over; a line that was not written to its end is left
+    out. Raises RunDirectoryError if one cannot be read."""
+    return _read(directory / ROWS, ResultRow)
+
+
+def read_inputs(directory: Path) -> dict[str, str]:
+    """Return the hashes of the project files that the campaign's runs have read."""
+    inputs: dict[str, str] = {}
+    for row in read_rows(directory):
+        inputs |= row.inputs or {}
+    return inputs
+
+
+def read_repeats(directory: Path) -> Iterator[RerunRow]:
+    """The same for the repeats."""
+    return _read(directory / REPEATS, RerunRow)
+
+
+def _with_states(row: R) -> R:
+    if row.doubts or row.ignored:
+        return row
+    return msgspec.structs.replace(row, **legacy.states_of(row.sentence, row.run_warnings))
+
+
+def _read(path: Path, kind: type[R]) -> Iterator[R]:
+    decode = msgspec.json.Decoder(kind).decode
+    try:
+        with open(path, "rb") as file:
+            for number, line in enumerate(file, 1):
+                if not line.endswith(b"\n"):
+                    return
+                try:
+                    yield _with_states(decode(line))
+                except msgspec.DecodeError as error:
+                    raise RunDirectoryError(
+                        f"{path}: line {number} is not a valid result: {error}: remove it"
+                    ) from None
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+
+
+def _found(runs: Path, name: str) -> dict[int, Path]:
+    """The campaigns of that name, by their numbers. `etcd-3` may also be the first campaign of another name."""
+    pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")
+    found = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
+    return {int(match[1] or 1): path for match, path in found if match and read_labels(path).name in ("", name)}
+
+
+def _whole(path: Path) -> int:
+    """How many bytes of a file are whole lines."""
+    size = path.stat().st_size
+    with open(path, "rb") as file:
+        end = size
+        while end:
+            begin = max(0, end - (1 << 16))
+            file.seek(begin)
+            found = file.read(end - begin).rfind(b"\n")
+            if found >= 0:
+                return begin + found + 1
+            end = begin
+    return 0

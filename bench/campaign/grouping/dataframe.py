@@ -1,0 +1,57 @@
+"""The results of a campaign as a pandas data frame."""
+
+from os import PathLike
+from pathlib import Path
+from typing import Final
+
+import pandas as pd
+from msgspec import UNSET
+from msgspec.structs import asdict
+
+from splitbrain.histories.argument_errors import argument_error
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.model.run_counts import RunCounts
+
+from ...definition import catalogue
+from ...definition.test import Test
+from ..execution.row import ResultRow
+from ..execution.store import read_about, read_rows
+
+RENAMED: Final = {"operations": "max_operations"}
+"""Fields of a test whose names have another meaning in a result."""
+TESTED: Final = {f"tested.{name}": name for name in RunCounts.__struct_fields__}
+
+
+def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
+    """Load a campaign directory as a pandas DataFrame, with one row per finished run, in planned order.
+
+    The columns are the fields of `results.jsonl`, `passed`, `verdict`, and the remaining fields of `Test`, with its
+    `operations` renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
+    `options.reads` and `tested.failovers`. The campaign may still be running. Raises RunDirectoryError if the directory
+    cannot be read.
+
+    Nested values such as `origin` are objects, so pass `default_handler=msgspec.to_builtins` to `to_json`.
+    """
+    if not isinstance(directory, str | PathLike):
+        raise argument_error("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
+    tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
+    rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
+    of_tests = (name for test in tests for name in test)
+    names = dict.fromkeys((*ResultRow.__struct_fields__, "passed", *TESTED, *of_tests, "verdict"))
+    del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
+    records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
+    return pd.DataFrame(records, columns=list(names))
+
+
+def _outcome(row: ResultRow) -> dict[str, object]:
+    fields = {name: None if value is UNSET else value for name, value in asdict(row).items()}
+    counters = {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
+    return fields | counters | {"passed": row.passed, "verdict": verdict_name(row.grade)}
+
+
+def _columns_of(test: Test) -> dict[str, object]:
+    """Options that the test leaves out have their defaults, unless a user's code would have to be loaded for that."""
+    fields = {RENAMED.get(name, name): value for name, value in asdict(test).items() if name != "options"}
+    known = catalogue.system(test.system).options if catalogue.bundled(test.system) else {}
+    options = {name: values[0] for name, values in known.items()} | dict(test.options)
+    return fields | {f"options.{name}": value for name, value in options.items()}

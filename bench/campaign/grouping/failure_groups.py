@@ -1,0 +1,211 @@
+"""Puts symptoms together that seem to have one cause. In doubt they stay apart, so that no bug hides behind another."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, TypeVar
+
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE
+from splitbrain.nemesis.family import FAMILIES, Family
+from splitbrain.reports.formatting.labels import group_name
+from splitbrain.reports.model.origin import CRASH, LIVENESS, Origin
+
+from ..execution.row import ResultRow
+from .explanation import Explanation, explanation_of
+from .signature import FailureSignature
+from .statuses import Status
+from .tally import ConfigurationKey, SignatureBucket, Tally
+
+NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
+"""Faults that only lose, delay or repeat messages, by the first word of their family."""
+
+T = TypeVar("T")
+PlaceOf = Callable[[ResultRow], Path | None]
+"""Finds the directory in which a test is kept."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """The runs with one symptom, and the explanation of the simplest."""
+
+    group: SignatureBucket
+    explanation: Explanation
+
+
+@dataclass(frozen=True)
+class FailureGroup:
+    """One thing to fix. The first of its `parts` gives it its name and its explanation."""
+
+    parts: tuple[Part, ...]
+
+    @property
+    def symptom(self) -> FailureSignature:
+        return self.parts[0].group.symptom
+
+    @property
+    def system(self) -> str:
+        return self.symptom.system
+
+    @property
+    def system_name(self) -> str:
+        return self.parts[0].group.system_name
+
+    @property
+    def bug(self) -> str | None:
+        return self.symptom.bug
+
+    @property
+    def name(self) -> str:
+        return self.parts[0].group.name
+
+    @property
+    def full_name(self) -> str:
+        return f"{self.system_name}: {group_name(self.name)}"
+
+    @property
+    def other_names(self) -> list[str]:
+        return list(dict.fromkeys(group_name(part.group.name) for part in self.parts))[1:]
+
+    @property
+    def explanation(self) -> Explanation:
+        return self.parts[0].explanation
+
+    @property
+    def examples(self) -> list[ResultRow]:
+        return [row for part in self.parts for row in part.group.examples]
+
+    @property
+    def count(self) -> int:
+        return sum(part.group.count for part in self.parts)
+
+    @property
+    def repeats(self) -> int:
+        return sum(part.group.repeats for part in self.parts)
+
+    @property
+    def kinds(self) -> Counter[ConfigurationKey]:
+        return _sum(part.group.kinds for part in self.parts)
+
+    @property
+    def tests(self) -> Counter[int]:
+        return _sum(part.group.tests for part in self.parts)
+
+    @property
+    def options(self) -> str:
+        """The options of its tests; "" if none has any."""
+        options = sorted({kind.options for kind in self.kinds})
+        return "; ".join(each or "no options" for each in options) if any(options) else ""
+
+    @property
+    def families(self) -> frozenset[str]:
+        """The families of faults that had an effect in every one of its runs."""
+        return frozenset.intersection(*(part.group.families for part in self.parts))
+
+    @property
+    def new(self) -> bool:
+        """Whether there were earlier campaigns, and none of its symptoms was open."""
+        return all(part.group.new for part in self.parts)
+
+    @property
+    def known(self) -> bool:
+        return self.parts[0].group.known
+
+    @property
+    def failed(self) -> bool:
+        return self.parts[0].group.failed
+
+    @property
+    def is_inconclusive(self) -> bool:
+        return self.parts[0].group.is_inconclusive
+
+    @property
+    def status(self) -> Status:
+        """In the first campaign of a name, every failure has the status `new`."""
+        if self.known or not self.failed:
+            return "known" if self.known else "no verdict"
+        return "still there" if any(part.group.is_old for part in self.parts) else "new"
+
+
+def causes_of(tally: Tally, place_of: PlaceOf) -> list[FailureGroup]:
+    """The causes, in the order in which people want to see them."""
+    parts = [Part(group, explanation_of(group.examples[0], place_of(group.examples[0]))) for group in tally.sorted()]
+    found: list[list[Part]] = []
+    for part in sorted(parts, key=lambda each: (each.explanation.needs is None, -each.group.count)):
+        fitting = next((others for others in found if belongs_to(part, others)), None)
+        if fitting is None:
+            found.append([part])
+        else:
+            fitting.append(part)
+    return sorted((FailureGroup(tuple(each)) for each in found), key=_rank)
+
+
+def belongs_to(part: Part, others: Sequence[Part]) -> bool:
+    """Whether a symptom seems to have the cause of the others.
+
+    The first of them has the best explanation. A symptom that was not shrunk must not link two that end differently.
+    """
+    if _must_agree(part.group) != _must_agree(others[0].group):
+        return False
+    if {LOST, STALE} <= {each.group.symptom.origin.reason for each in (part, *others)}:
+        return False  # A lost write must not hide behind a stale read.
+    if part.group.symptom.place:
+        return True  # They have the same place.
+    if part.explanation.needs is None:
+        return any(_show_same_anomaly(part, other) for other in others)
+    return _end_alike(part, others[0])
+
+
+def anomaly_of(group: SignatureBucket) -> Origin:
+    """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
+    origin = group.symptom.origin
+    if not (group.failed or group.examples[0].reason_code):
+        return Origin(origin.finder, group.name)
+    return Origin(LIVENESS) if origin.finder == LIVENESS else origin
+
+
+def _must_agree(group: SignatureBucket) -> tuple[object, ...]:
+    return group.symptom.system, group.symptom.bug, group.symptom.place, group.known, group.failed
+
+
+def _end_alike(one: Part, other: Part) -> bool:
+    """Whether the shrunk runs need the same kinds of faults, and the same functions run in their last steps.
+
+    Where no code is seen, they must show the same anomaly. Else both must break invariants, or fail one checker.
+    Crashes with different exceptions are different bugs.
+    """
+    first, second = one.explanation, other.explanation
+    if first.needs is None or second.needs is None:
+        return False
+    if _kinds(first.needs) != _kinds(second.needs) or first.calls != second.calls:
+        return False
+    finders = {one.group.symptom.origin.finder, other.group.symptom.origin.finder}
+    if not first.calls or CRASH in finders:
+        return _show_same_anomaly(one, other)
+    break_invariants = first.finding is not None and second.finding is not None
+    if break_invariants and one.group.new != other.group.new:
+        return False  # Invariants often break in the same handler, where a new bug must not hide behind an old one.
+    return len(finders) == 1 or break_invariants
+
+
+def _show_same_anomaly(one: Part, other: Part) -> bool:
+    return anomaly_of(one.group) == anomaly_of(other.group)
+
+
+def _kinds(families: Iterable[Family]) -> set[str]:
+    """The kinds of these faults. Those of the network do not count, since messages are late without any fault too."""
+    kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
+    return kinds - NETWORK
+
+
+def _sum(counters: Iterable[Counter[T]]) -> Counter[T]:
+    """Unlike `+`, this keeps the keys with the count 0, which only repeats have had."""
+    total: Counter[T] = Counter()
+    for each in counters:
+        total.update(each)
+    return total
+
+
+def _rank(cause: FailureGroup) -> tuple[bool, bool, bool, int, str]:
+    """The key for sorting causes: known ones last, then failures before others, new before old, frequent first."""
+    return cause.known, not cause.failed, not cause.new, -cause.count, cause.full_name

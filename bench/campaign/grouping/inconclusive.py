@@ -1,0 +1,39 @@
+"""Decides whether a campaign has tested enough, although some of its runs prove nothing."""
+
+from collections import Counter
+from typing import Final
+
+from splitbrain.reports.formatting.text import pluralize, sanitize_text
+
+from .tally import ConfigurationKey, Tally
+
+ONE_IN: Final = 5
+"""One in so many runs may be inconclusive."""
+
+
+def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
+    """The reason why the campaign has tested too little to pass; "" if there is none.
+
+    Each configuration is also checked alone, so that the others cannot hide it. It includes all workloads that its
+    search chose. Runs that are listed as known do not count, but each configuration needs a run with a verdict.
+    """
+    if not tally.count:
+        return "no new test was run" if has_repeats else "nothing was tested"
+    groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
+    unexcused = sum((group.tests for group in groups), Counter[int]())
+    for place, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
+        kind, grades = configuration.kind, configuration.grades
+        runs = f"{pluralize(grades.total(), 'run')} of {_name(tally, kind)}"
+        if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
+            return f"nothing was tested in {runs}"
+        if unexcused[place] > max(1, grades.total() / ONE_IN):
+            return f"too many runs are inconclusive ({unexcused[place]:,} of {runs})"
+    if unexcused.total() > tally.count / ONE_IN:
+        return f"too many runs are inconclusive ({unexcused.total():,} of {tally.count:,})"
+    return ""
+
+
+def _name(tally: Tally, kind: ConfigurationKey) -> str:
+    """The system, and the rest of the kind if the system has several."""
+    has_others = sum(each.kind.system == kind.system for each in tally.runs.values()) > 1
+    return sanitize_text(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))

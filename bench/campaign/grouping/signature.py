@@ -1,0 +1,84 @@
+"""What the runs of a failure group have in common, and how earlier campaigns and `known` patterns match it."""
+
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED
+from splitbrain.reports.formatting.labels import group_name
+from splitbrain.reports.model import legacy
+from splitbrain.reports.model.origin import Origin
+
+from ..execution.row import INCONCLUSIVE, ResultRow
+from .former_causes import former_causes
+
+
+@dataclass(frozen=True)
+class FailureSignature:
+    """How the runs of a group failed.
+
+    A system with a planted bug is other code. The fields are those of `ResultRow`.
+    """
+
+    system: str
+    bug: str | None
+    origin: Origin
+    operation: str = ""
+    place: str = ""
+    cause: str = field(default="", compare=False)
+    formerly: str = field(default="", compare=False)
+
+    @classmethod
+    def of(cls, row: ResultRow) -> "FailureSignature":
+        origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
+        operation = row.failed_operation if row.group_origin else legacy.operation_of(row.cause)
+        return cls(row.system, row.bug, origin, operation, row.place, row.cause, row.formerly)
+
+    @property
+    def key(self) -> Hashable:
+        """Equal for the same bug in two campaigns. If a failure has a crash point, nothing else matters."""
+        return self.system, self.bug, self.place or self.origin.across_versions
+
+    @property
+    def keys(self) -> set[Hashable]:
+        """The key, and the texts by which a campaign history without origins may know this symptom."""
+        texts = () if self.place else self.wordings
+        return {self.key, *((self.system, self.bug, "text", each) for each in texts)}
+
+    @property
+    def wordings(self) -> list[str]:
+        """The cause as this version and as earlier versions have stored it."""
+        causes = filter(None, (self.cause, self.formerly))
+        versions = dict.fromkeys(each for cause in causes for each in (cause, *former_causes(cause)))
+        return [*versions, *map(legacy.title, versions)]
+
+
+def is_known(symptom: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+    """Whether a pattern matches a name or a wording of the symptom, with or without one of its system's names."""
+    if not patterns:
+        return False
+    if symptom.origin.reason == LOST and legacy.origin_of(symptom.formerly).reason in MAYBE_STALE:
+        symptom = replace(symptom, formerly="")  # A pattern for stale reads never hides a witnessed loss.
+    former_names = [legacy.name_of(symptom.cause, [symptom.origin.finder])]
+    former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
+    if symptom.origin.finder in INCONCLUSIVE:
+        former_names += [legacy.name_of(each, ()) for each in former_causes(symptom.cause)]
+    aliases = (*_missed_write_names(symptom, name), *_in_other_workload(symptom.cause))
+    causes = (name, group_name(name), *former_names, *aliases, *symptom.wordings)
+    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
+    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
+
+
+def _missed_write_names(symptom: FailureSignature, name: str) -> list[str]:
+    """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness."""
+    operations = [symptom.operation] if symptom.operation and name != LOST else ["read", "get", symptom.operation]
+    anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
+    causes = [f"{symptom.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
+    return [*anomalies, *causes, *map(legacy.title, causes)]
+
+
+def _in_other_workload(cause: str) -> list[str]:
+    """A search mixes the `register` and `kv` workloads, whose reads have different names. A pattern covers both."""
+    anomaly, separator, operation = cause.rpartition(", of ")
+    other = {"read": "get", "get": "read"}.get(operation)
+    return [f"{anomaly}{separator}{other}"] if other else []

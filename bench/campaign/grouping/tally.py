@@ -1,0 +1,313 @@
+"""Counts the grades of tests, and groups their failures by symptom."""
+
+from bisect import insort
+from collections import Counter
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.formatting.text import pluralize, variant
+from splitbrain.reports.metrics.branches import Branches
+from splitbrain.reports.metrics.crash_points import RunCoverage, SiteCoverage
+from splitbrain.reports.metrics.search_cost import Efforts
+from splitbrain.reports.model.assertions import Share, Shares
+from splitbrain.reports.model.run_counts import RunCounts
+
+from ...exit_codes import INVALID
+from ..execution.row import INCONCLUSIVE, Arcs, ResultRow
+from .caveats import CaveatCounts
+from .signature import FailureSignature, is_known
+
+GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
+"""The columns that every table has. Others come with the first test that needs them."""
+
+
+class ConfigurationKey(NamedTuple):
+    """What the tests of one line of the table have in common."""
+
+    system: str
+    workload: str
+    faults: str
+    options: str = ""
+
+
+@dataclass
+class Runs:
+    """The runs of one test of the plan, whose `kind` is that of the first. A search may vary the workload later."""
+
+    kind: ConfigurationKey
+    grades: Counter[str] = field(default_factory=Counter)
+    count: int = 0
+    seconds: float = 0.0
+    highest_seed: int = -1
+
+    def add(self, row: ResultRow) -> None:
+        self.count += 1
+        self.grades[row.grade] += 1
+        self.highest_seed = max(self.highest_seed, row.seed)
+        self.seconds += row.seconds
+
+
+@dataclass
+class SignatureBucket:
+    """The runs with one symptom, with the `examples` that are the easiest to understand, best first.
+
+    `count` is the number of tests with it, and `repeats` the number of repeats.
+    """
+
+    symptom: FailureSignature
+    system_name: str
+    count: int = 0
+    repeats: int = 0
+    examples: list[ResultRow] = field(default_factory=list)
+    new: bool = False
+    is_old: bool = False
+    """In the first campaign of a name, a symptom is neither new nor old."""
+    known: bool = False
+    kinds: Counter[ConfigurationKey] = field(default_factory=Counter)
+    """How many runs of each kind of test failed in this way."""
+    tests: Counter[int] = field(default_factory=Counter)
+    """The same for each test of the plan, by its place there."""
+    families: frozenset[str] = frozenset()
+    """The families of faults that had an effect in every one of these runs."""
+
+    @property
+    def name(self) -> str:
+        """The invariant or the anomaly. Several groups may have the same name."""
+        return self.examples[0].name
+
+    @property
+    def failed(self) -> bool:
+        """Whether the system was wrong, rather than that nobody knows."""
+        return self.examples[0].exit_code == INVALID
+
+    @property
+    def is_inconclusive(self) -> bool:
+        return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
+
+    @property
+    def rank(self) -> tuple[bool, bool, bool, int, str, str]:
+        """The key for sorting groups: known ones last, then new before old, failures before others, frequent first."""
+        return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
+
+
+class Tally:
+    """All tests of a campaign that are over. Its size depends on the number of kinds and symptoms, not of tests.
+
+    `keep` is how many examples of each group are wanted, `before` has the keys of the symptoms of earlier campaigns
+    (None: there was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need
+    no attention. `variants` are those of the plan, if there is one. `names` are the declared names of systems.
+    """
+
+    def __init__(
+        self,
+        keep: int = 1,
+        before: Container[Hashable] | None = None,
+        known: Iterable[str] = (),
+        variants: Sequence[str] = (),
+        names: Mapping[str, str] | None = None,
+    ) -> None:
+        self.kinds: dict[ConfigurationKey, Counter[str]] = {}
+        self.groups: dict[tuple[FailureSignature, bool], SignatureBucket] = {}
+        """By symptom, and by whether a `known` pattern matches: a pattern never covers a run that it does not match."""
+        self.runs: dict[int, Runs] = {}
+        """For each test of the plan, by its place there."""
+        self.codes: Counter[int] = Counter()
+        self.count = 0
+        self.repeats: Counter[str] = Counter()
+        """The number of repeats that have `passed`, `failed`, and `inconclusive`."""
+        self.ended = 0.0
+        self.by_system: dict[str, RunCounts] = {}
+        """The sum of what the runs of each system have tested."""
+        self.operations: Counter[str] = Counter()
+        """The number of operations in the runs of each system."""
+        self.warned: dict[str, tuple[int, ResultRow]] = {}
+        """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.caveats = CaveatCounts()
+        self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
+        """For each system and each kind of excused failure, the first seed with it and its warning."""
+        self.sites: dict[str, SiteCoverage] = {}
+        """For each simulated server, the sites of its runs."""
+        self.efforts: dict[str, Efforts] = {}
+        """For each system that a search has planned runs for, their sum."""
+        self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
+        self._shares: dict[str, Shares] = {}
+        self._keep = max(1, keep)
+        self._before = before
+        self._known = tuple(known)
+        self._variants = variants
+        self._names = names or {}
+
+    def add(self, row: ResultRow) -> SignatureBucket | None:
+        """Count a test. Its group, if it is the first in it."""
+        self.count += 1
+        self.ended = max(self.ended, row.at)
+        place, kind = self._kind_of(row)
+        self.runs.setdefault(place, Runs(kind)).add(row)
+        self.kinds.setdefault(kind, Counter())[row.grade] += 1
+        self.operations[row.system] += row.operations
+        if row.tested is not None:
+            self.by_system[row.system] = self.by_system.get(row.system, RunCounts()) + row.tested
+            self._shares.setdefault(row.system, Shares()).add(row.assertions)
+        if row.sites is not None:
+            self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
+        if row.effort and row.grade != "interrupted":
+            self.efforts.setdefault(row.system, Efforts()).add(row.effort)
+        if row.arcs is not None:
+            files = self._arcs.setdefault(row.system, {})
+            for file, arcs in row.arcs.items():
+                files.setdefault(file, set()).update(arcs)
+        self.caveats.add(row)
+        for text in row.ignored:
+            self.excuses.setdefault((row.system, normalize_message(text)), (row.seed, text))
+        if row.passed and row.other_warnings:
+            runs, example = self.warned.get(row.system, (0, row))
+            self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
+        return None if row.passed else self._add_symptom(row, is_test=True)
+
+    def add_repeat(self, row: ResultRow) -> SignatureBucket | None:
+        """Count a repeat of an example. Only a failure has a group, because no verdict on a repeat is required."""
+        self.ended = max(self.ended, row.at)
+        has_failed = row.exit_code == INVALID
+        self.repeats["failed" if has_failed else "passed" if row.passed else "inconclusive"] += 1
+        return self._add_symptom(row, is_test=False) if has_failed else None
+
+    def runs_of(self, tests: Iterable[int]) -> int:
+        """The number of runs of the tests with these positions in the plan."""
+        return sum(self.runs[test].count for test in tests if test in self.runs)
+
+    def name_of(self, system: str) -> str:
+        return shown_name(system, self._names)
+
+    @property
+    def caveat_sentences(self) -> list[str]:
+        """One line for each system and each type of caveat that its passed runs have."""
+        return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.listed()]
+
+    def new_arcs(self, row: ResultRow) -> Arcs | None:
+        """The arcs of a test that no counted test of its system has taken."""
+        known = self._arcs.get(row.system, {})
+        new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
+        return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
+
+    def new_sites(self, row: ResultRow) -> RunCoverage | None:
+        """The sites of a test, without the sites and operations that a counted test of its system has seen."""
+        known = self.sites.get(row.system)
+        if row.sites is None or known is None:
+            return row.sites
+        seen = tuple(each for each in row.sites.seen if each not in known.seen)
+        operations = tuple(each for each in row.sites.operations if each not in known.operations)
+        return replace(row.sites, seen=seen, operations=operations)
+
+    @cached_property
+    def coverage(self) -> dict[str, Branches]:
+        """The coverage of each system for which it was measured. To be read when all tests are counted."""
+        if not self._arcs:
+            return {}
+        from .branch_coverage import branches  # coverage.py is slow to load
+
+        return {system: branches(arcs) for system, arcs in sorted(self._arcs.items())}
+
+    @property
+    def assertions(self) -> dict[str, tuple[Share, ...]]:
+        """For each system with assertions that runs should meet, how many runs met each."""
+        return {system: listed for system, shares in sorted(self._shares.items()) if (listed := shares.listed())}
+
+    @property
+    def failures(self) -> int:
+        """How many tests showed for certain that a system is wrong, in a way that is not known."""
+        return self.codes[INVALID]
+
+    @property
+    def outcome(self) -> str:
+        """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 rerun failed`."""
+        counts = Counter({"passed": self.grades["valid"], "failed": 0})
+        for group in self.groups.values():
+            other = "inconclusive" if group.is_inconclusive else group.examples[0].grade
+            counts["known" if group.known else "failed" if group.failed else other] += group.count
+        tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no run finished"
+        return ", ".join(
+            (tests, *(f"{pluralize(count, 'rerun')} {word}" for word, count in sorted(self.repeats.items())))
+        )
+
+    @property
+    def longest_test(self) -> float:
+        """The mean seconds of a run, for the test of the plan whose runs take longest."""
+        return max((runs.seconds / runs.count for runs in self.runs.values()), default=0.0)
+
+    @property
+    def grades(self) -> Counter[str]:
+        """How often each grade was given."""
+        return sum(self.kinds.values(), Counter())
+
+    @property
+    def tested(self) -> RunCounts:
+        """The sum of what all runs have tested."""
+        return sum(self.by_system.values(), RunCounts())
+
+    @property
+    def headings(self) -> tuple[str, ...]:
+        """The fields of `ConfigurationKey` that the table shows: the options only if a test has some."""
+        return ConfigurationKey._fields if any(kind.options for kind in self.kinds) else ConfigurationKey._fields[:-1]
+
+    def variants(self, system: str) -> dict[str, Counter[str]]:
+        """The grades of a system's tests, by their options."""
+        found: dict[str, Counter[str]] = {}
+        for kind, grades in sorted(self.kinds.items()):
+            if kind.system == system:
+                found.setdefault(kind.options, Counter()).update(grades)
+        return found
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        """The verdict names that the table shows."""
+        return *GRADES, *sorted(set(map(verdict_name, self.grades)) - set(GRADES))
+
+    def sorted(self) -> Iterator[SignatureBucket]:
+        """The groups, in the order in which people want to see them."""
+        return iter(sorted(self.groups.values(), key=lambda group: group.rank))
+
+    def _kind_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
+        """The place of a row's test in the plan, and its kind."""
+        place = row.number % (len(self._variants) or 1)
+        options = self._variants[place] if self._variants else variant(row.bug, row.options)
+        return place, ConfigurationKey(row.system, row.workload, row.faults, options)
+
+    def _add_symptom(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:
+        symptom, (place, kind) = FailureSignature.of(row), self._kind_of(row)
+        families = frozenset(row.tested.episodes if row.tested else ())
+        known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+        first = (symptom, known) not in self.groups
+        if first:
+            is_old = self._before is not None and any(each in self._before for each in symptom.keys)
+            new = self._before is not None and not is_old
+            self.groups[symptom, known] = SignatureBucket(
+                symptom, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
+            )
+        group = self.groups[symptom, known]
+        group.count += is_test
+        group.repeats += not is_test
+        group.kinds[kind] += is_test
+        group.tests[place] += is_test
+        group.families &= families
+        if not row.command or all(_run_of(row) != _run_of(each) for each in group.examples):
+            insort(group.examples, row, key=lambda each: each.cost)
+        del group.examples[self._keep :]
+        self.codes[0 if group.known else row.exit_code] += 1
+        return group if first else None
+
+
+def shown_name(system: str, names: Mapping[str, str]) -> str:
+    """The declared name of a system. Systems that declare the same name are shown by their modules."""
+    name = names.get(system, system)
+    return name if [*names.values()].count(name) == 1 else system
+
+
+def _run_of(row: ResultRow) -> tuple[object, ...]:
+    """Equal for a repeat and a test that are the same simulated run."""
+    return row.command, row.plan, row.directory

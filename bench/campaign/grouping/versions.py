@@ -1,0 +1,63 @@
+"""Counts how often versions of a database show a finding, and decides whether they differ by more than chance."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import combinations
+from math import comb, floor
+from pathlib import Path
+from typing import Final
+
+from splitbrain.reports.formatting.labels import verdict_name
+
+SIGNIFICANT: Final = 0.05
+
+
+@dataclass
+class Tally:
+    """The runs of one version. `others` are those that neither passed nor showed the finding, by their outcome."""
+
+    label: str
+    found: int = 0
+    passed: int = 0
+    others: Counter[str] = field(default_factory=Counter)
+    example: Path | None = None
+
+    @property
+    def runs(self) -> int:
+        return self.found + self.passed
+
+    def add(self, grade: str, found_by: Collection[str], wanted: Collection[str], directory: Path | None) -> None:
+        """Count a run. It shows the finding if it fails one of the `wanted` checks."""
+        if set(found_by) & set(wanted):
+            self.found += 1
+            self.example = self.example or directory
+        elif grade == "valid":
+            self.passed += 1
+        else:
+            self.others[f"failed another check ({', '.join(found_by)})" if found_by else verdict_name(grade)] += 1
+
+    def __str__(self) -> str:
+        others = ", ".join(f"{count} {outcome}" for outcome, count in self.others.items())
+        runs = f"{self.found} of {self.runs} run{'s' * (self.runs != 1)}"
+        return f"{self.label}: {runs}" + (f" (not counted: {others})" if others else "")
+
+
+def comparisons(tallies: Sequence[Tally]) -> Iterator[str]:
+    """A sentence for each pair. The p-values are multiplied by the number of pairs (Bonferroni)."""
+    pairs = list(combinations(tallies, 2))
+    for one, other in pairs:
+        p = min(1.0, len(pairs) * fisher(one, other))
+        both = f"{one.label} and {other.label}"
+        if p <= SIGNIFICANT:
+            confidence = min(999, floor(1000 * (1 - p))) / 10
+            yield f"{both} differ, with {confidence:g}% confidence (Fisher's exact test, p = {p:.2g})."
+        else:
+            yield f"These runs do not show that {both} differ (Fisher's exact test, p = {p:.2g})."
+
+
+def fisher(one: Tally, other: Tally) -> float:
+    """The probability that equal versions split their findings at least this unevenly (two-sided)."""
+    found = one.found + other.found
+    ways = [comb(one.runs, share) * comb(other.runs, found - share) for share in range(found + 1)]
+    return sum(each for each in ways if each <= ways[one.found]) / sum(ways)

@@ -1,0 +1,63 @@
+"""A campaign as Markdown, for the summary of a job or a comment."""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from splitbrain.reports.formatting.labels import status_name
+from splitbrain.reports.formatting.text import printable, sanitize_text
+from splitbrain.reports.model.assertions import shares_sentence
+
+from ..tracking.triage import Triage
+from .terminal import absence, counted_name, faults, listed_causes, mark, repeated, table, tested_sentence
+
+LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
+"""Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
+MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
+
+
+def markdown(name: str, triage: Triage) -> str:
+    """The table, and each cause with the command that shows it."""
+    tally = triage.tally
+    head, *rows = table(tally)
+    alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
+    heading = "; ".join(filter(None, (triage.headline or tally.outcome, _escaped(triage.caveat))))
+    outcome = [f"{tally.outcome}.", ""] if triage.headline else []
+    lines = [f"## {_cell(name)}: {heading}", "", *outcome, _row(head), _row(alignment)]
+    lines += [_row(row) for row in rows]
+    for system, tested in sorted(tally.by_system.items()):
+        lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
+    for sentence in tally.caveat_sentences:
+        lines += ["", _escaped(printable(sentence))]
+    for system, shares in tally.assertions.items():
+        lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
+        lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
+    for system, branches in tally.coverage.items():
+        lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
+    for cause in listed_causes(triage):
+        shown = cause.explanation
+        tests = f" (with {_cell(cause.options)})" if cause.options else ""
+        title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
+        lines += ["", title, "", _cell(shown.sentence)]
+        lines += ["", f"{repeated(cause)}."] if cause.repeats else []
+        lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
+        lines += ["", f"    {printable(shown.first_command)}"]
+    for each in triage.absent:
+        tests = f" (with {_cell(each.cause.options)})" if each.cause.options else ""
+        evidence = _escaped(printable(" ".join(absence(each))))
+        lines += ["", f"**{_cell(each.cause.full_name)}**{tests}, {status_name(each.status)}", "", evidence]
+    return "\n".join(lines) + "\n"
+
+
+def _row(cells: Sequence[str]) -> str:
+    return f"| {' | '.join(map(_cell, cells))} |"
+
+
+def _cell(text: str) -> str:
+    """Text that a user or a system has chosen, shortened if it is long."""
+    return _escaped(sanitize_text(text))
+
+
+def _escaped(text: str) -> str:
+    """The text so that nothing in it is taken for Markdown."""
+    return re.sub(f"({LINKED})|{MARKUP}", lambda found: f"`{found[1]}`" if found[1] else f"\\{found[0]}", text)

@@ -1,0 +1,175 @@
+"""Collects the content of a campaign's page from the campaign's directory."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from splitbrain.reports.formatting.text import pluralize as number_of
+from splitbrain.reports.html import campaign_page as view
+from splitbrain.reports.model.checked_run import shrinkage
+
+from ...exit_codes import INVALID, VALID
+from ...runner.replay_command import replay_command
+from ...storage.file_names import REPORT, SHRUNK_DIR
+from ..execution.plan import CampaignPlan
+from ..execution.row import ResultRow
+from ..execution.store import PAGE, read_rows
+from ..grouping.examples import place_of
+from ..grouping.failure_groups import FailureGroup
+from ..grouping.tally import Tally
+from ..tracking.failure_db import StatusEntry, tone_of
+from ..tracking.triage import Triage, UnseenFailure
+from .stored_groups import remembered_group, saved_example, trend
+from .terminal import absence, counted, faults, listed_causes, needs, table
+
+MOST: Final = 500
+"""The page lists at most this many failure groups, and this many runs of each verdict besides the examples."""
+VERDICTS: Final = {VALID: ("PASSED", "good"), INVALID: ("FAILED", "bad")}
+
+
+def overview(
+    directory: Path, plan: CampaignPlan, triage: Triage, spent: str, origin: str, shrinking: Callable[[ResultRow], str]
+) -> view.Overview:
+    """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it.
+
+    `shrinking` says for an example why shrinking ended early or did not begin.
+    """
+    tally, causes = triage.tally, listed_causes(triage)
+    groups = [_group(directory, plan, triage, cause, shrinking(cause.explanation.row)) for cause in causes[:MOST]]
+    groups += [_absent_group(directory, triage, each) for each in triage.absent[: MOST - len(groups)]]
+    systems = [
+        view.SystemCoverage(tally.name_of(system), tested, tally.coverage.get(system), tally.assertions.get(system, ()))
+        for system, tested in sorted(tally.by_system.items())
+    ]
+    verdict, tone = VERDICTS.get(triage.exit_code, ("INCONCLUSIVE", "unsure"))
+    if triage.shortfall and triage.exit_code == VALID:
+        verdict, tone = "INCOMPLETE", "unsure"
+    runs = number_of(plan.size or tally.count, "run")
+    return view.Overview(
+        name=directory.name,
+        verdict=verdict,
+        tone=tone,
+        extent=f"{tally.count:,} of " * (plan.size not in (None, tally.count)) + f"{runs} in {spent}",
+        title="; ".join(filter(None, (triage.headline or _without_causes(tally), triage.caveat))),
+        outcome=tally.outcome,
+        grades=counted(tally),
+        groups=groups,
+        omitted_groups=len(causes) + len(triage.absent) - len(groups),
+        runs=list(_runs(directory, plan, tally)),
+        total_runs=tally.count,
+        systems=systems,
+        configurations=table(tally),
+        origin=origin,
+        caveats=tally.caveat_sentences,
+    )
+
+
+def redirect_to(directory: Path) -> str:
+    """A page beside the directory that leads to its page. Unlike a symbolic link, it survives in an archive."""
+    target = quote(f"{directory.name}/{PAGE}")
+    return (
+        f'<!doctype html><meta charset="utf-8"><meta http-equiv="refresh" content="0; url={target}">\n'
+        f'<title>Newest campaign</title><a href="{target}">The newest campaign</a>\n'
+    )
+
+
+def _without_causes(tally: Tally) -> str:
+    return "No run failed" if tally.groups else "All runs passed" if tally.count else "No run finished"
+
+
+def _group(
+    directory: Path, plan: CampaignPlan, triage: Triage, cause: FailureGroup, unfinished: str
+) -> view.FailureGroupRow:
+    shown, status = cause.explanation, triage.status(cause)
+    commands = [("Reproduce", shown.command)]
+    is_minimized = shown.is_shrunk and shown.needs is not None and not unfinished
+    if shown.report and cause.failed and not is_minimized and not plan.job_of(shown.row).alone:
+        run = shown.report.parent / (SHRUNK_DIR if shown.is_shrunk else "")
+        commands.append(("Shrink", replay_command(run, "shrink")))
+    earlier, runs = triage.earlier.get(cause.symptom), triage.tally.runs_of(cause.tests)
+    earlier_marks = earlier.status_history if earlier else {}
+    marks = earlier_marks | {directory.name: StatusEntry(status, cause.count, cause.repeats, runs)}
+    return view.FailureGroupRow(
+        status=status,
+        tone=tone_of(status),
+        name=cause.name,
+        summary=shown.sentence,
+        system=cause.system_name,
+        options=cause.options,
+        failures=cause.count,
+        runs=runs,
+        required_faults=needs(cause),
+        report=_report_url(directory, plan, shown.row),
+        trend=trend(marks, triage.memory),
+        details=[(label, text) for label, text in _details(plan, cause, unfinished) if text],
+        commands=commands,
+        examples=[(row.seed, _report_url(directory, plan, row)) for row in cause.examples],
+    )
+
+
+def _details(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> Iterator[tuple[str, str]]:
+    yield "Workload", ", ".join(sorted({kind.workload for kind in cause.kinds}))
+    yield "Location", cause.explanation.place
+    yield "Also seen as", "; ".join(cause.other_names)
+    if cause.repeats:
+        yield "Failed reruns", f"{cause.repeats:,}"
+    if not needs(cause) and (common := faults(cause)):
+        yield common
+    if cause.failed:
+        yield "Example", _size(plan, cause, unfinished)
+
+
+def _size(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> str:
+    """How far the example was shrunk, or why it was not. `unfinished` is the reason that shrinking itself gives."""
+    shown = cause.explanation
+    if shown.results is not None and shown.recorded_size is not None:
+        is_smaller = shown.results.size != shown.recorded_size
+        size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "Could not be shrunk further"
+        return f"{size}; then shrinking stopped, because {unfinished}" if unfinished else size
+    if plan.job_of(shown.row).alone:
+        return "Not shrunk, because a real-time run is not deterministic"
+    if shown.report is None:
+        return "Not shrunk, because no run was saved"
+    if shown.results is None:
+        return "Not shrunk, because a rerun did not reproduce the failure"
+    return f"Not shrunk, because {unfinished}" if unfinished else "Not shrunk"
+
+
+def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure) -> view.FailureGroupRow:
+    saved = absent.cause.examples[0].directory
+    report = directory.parent / saved / REPORT
+    url = quote(f"../{saved}/{REPORT}") if saved and report.exists() else ""
+    group = remembered_group(absent.cause, triage.memory, saved_example(report if url else None), url)
+    return replace(group, details=[("History", " ".join(absence(absent)))])
+
+
+def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.ListedRun]:
+    """The runs to list, failures first."""
+    examples = {row.number for group in tally.groups.values() for row in group.examples}
+    rows, counts, variants = [], Counter[str](), plan.variants
+    for row in read_rows(directory):
+        counts[row.grade] += 1
+        if counts[row.grade] <= MOST or row.number in examples:
+            rows.append(row)
+    for row in sorted(rows, key=lambda row: (row.passed, row.exit_code != INVALID, row.number)):
+        configuration = (row.workload, row.faults, variants[row.number % len(variants)])
+        yield view.ListedRun(
+            seed=row.seed,
+            verdict=row.grade,
+            failure=row.name if row.exit_code == INVALID else "" if row.passed else row.sentence,
+            system=tally.name_of(row.system),
+            configuration=" · ".join(filter(None, configuration)),
+            operations=row.operations,
+            faults=row.faults_hit,
+            seconds=row.seconds,
+            report=_report_url(directory, plan, row) if row.number in examples else "",
+            command="" if row.plan else row.command,  # The seed alone does not reproduce a run that a search planned.
+        )
+
+
+def _report_url(directory: Path, plan: CampaignPlan, row: ResultRow) -> str:
+    report = place_of(directory, plan, row) / REPORT
+    return quote(report.relative_to(directory).as_posix()) if report.exists() else ""

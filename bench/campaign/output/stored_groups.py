@@ -1,0 +1,72 @@
+"""Builds rows of the failure table from stored data: a campaign's history, and its saved example runs."""
+
+from collections.abc import Mapping
+from functools import lru_cache
+from pathlib import Path
+from typing import NamedTuple
+
+from splitbrain.reports.html.campaign_page import FailureGroupRow, TrendPoint
+
+from ...storage.file_names import REPORT, SHRUNK_DIR
+from ...storage.run_directory import read_results
+from ..grouping.explanation import required_faults
+from ..tracking.failure_db import FailureDatabase, StatusEntry, TrackedFailure, tone_of
+from .terminal import fault_list
+
+
+class SavedExample(NamedTuple):
+    """The headline and the required faults that a run's report shows; "" if unknown."""
+
+    summary: str = ""
+    required_faults: str = ""
+
+
+def saved_example(report: Path | None) -> SavedExample:
+    """Read the run of this report. If it was shrunk, the report opens on the minimized run, so that one is read."""
+    try:
+        return _read_example(report.parent, report.stat().st_mtime_ns) if report else SavedExample()
+    except OSError:
+        return SavedExample()
+
+
+def remembered_group(
+    cause: TrackedFailure, memory: FailureDatabase, example: SavedExample, url: str
+) -> FailureGroupRow:
+    """The row of a group as of the newest campaign."""
+    points = trend(cause.status_history, memory)
+    return FailureGroupRow(
+        status=cause.status,
+        tone=tone_of(cause.status),
+        name=cause.name,
+        summary=example.summary or cause.examples[0].sentence,
+        system=cause.system_name,
+        options=cause.options,
+        failures=points[-1].failures,
+        runs=points[-1].runs,
+        required_faults=example.required_faults,
+        report=url,
+        trend=points,
+        details=[("Last seen", cause.last_seen)],
+    )
+
+
+def trend(marks: Mapping[str, StatusEntry], memory: FailureDatabase) -> list[TrendPoint]:
+    """One point per remembered campaign, oldest first."""
+    points = []
+    for campaign in (night.directory for night in memory.nights):
+        if mark := marks.get(campaign):
+            tone = "unsure" if mark.status == "not seen" else tone_of(mark.status)
+            points.append(TrendPoint(campaign, mark.status, tone, mark.tests, mark.repeats, mark.runs))
+        else:
+            points.append(TrendPoint(campaign))
+    return points
+
+
+@lru_cache(maxsize=4096)
+def _read_example(directory: Path, _modified: int) -> SavedExample:
+    """Cached until the report changes, because `serve` rebuilds its page every two seconds."""
+    minimized = read_results(directory / SHRUNK_DIR) if (directory / SHRUNK_DIR / REPORT).exists() else None
+    results = minimized or read_results(directory)
+    if results is None or results.violation is None:
+        return SavedExample()
+    return SavedExample(results.violation.title, fault_list(required_faults(results, is_shrunk=bool(minimized))))

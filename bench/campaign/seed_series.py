@@ -1,0 +1,193 @@
+"""Runs the seeds of a series: at first in this process, and in workers as soon as these save time."""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from pathlib import Path
+from shutil import rmtree
+from typing import Final, Protocol
+
+from msgspec.structs import replace
+
+from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.processor_time import processor_time
+
+from ..definition.catalogue import SYSTEMS
+from ..run import KEEPS_FAILURE, Progress, RunResult
+from ..runner.preparation import provenance_of
+from ..runtimes.registry import runtime_kind_for
+from ..search.search_run import LOCALIZATION_SECONDS
+from ..storage.run_directory import run_path
+from .execution.early_verdicts import EarlyVerdicts
+from .execution.in_process import Here
+from .execution.job import Job
+from .execution.loop import work_off
+from .execution.plan import CampaignPlan, ending_early
+from .execution.pool import Pool
+from .execution.row import ResultRow
+from .execution.search_jobs import SearchJobs
+from .grouping.tally import Tally
+
+LOADING: Final = 0.5
+"""CPU seconds that a process needs to load the modules of a run. Each worker may need them again."""
+
+
+class Audience(Protocol):
+    """Counts and shows the rows of a series. See `Series` in bench/cli/series.py."""
+
+    runs: Path
+    seeds: int | None
+    until_failure: bool
+    has_failed: bool
+    failure: ResultRow | None
+    tally: Tally
+
+    @property
+    def count(self) -> int: ...
+    @property
+    def is_complete(self) -> bool: ...
+    def tell(self, row: ResultRow) -> None: ...
+    def foretell(self, row: ResultRow) -> None: ...
+
+
+class ProgressLine(Protocol):
+    """Shows how far a run is. See `Reporter` in bench/cli/terminal.py."""
+
+    label: str
+
+    def __call__(self, progress: Progress) -> None: ...
+    def silent(self) -> AbstractContextManager[None]: ...
+
+
+class Search:
+    """Runs `first` with each seed of the series. Runs that do not pass are kept in the folder `campaign` of its runs.
+
+    The series gets the same rows, and the same runs are kept, for any number of jobs.
+    """
+
+    def __init__(self, first: Job, series: Audience, campaign: str, progress: ProgressLine, processes: int) -> None:
+        self._first = first
+        self._series = series
+        self._campaign = campaign
+        self._progress = progress
+        self._early = EarlyVerdicts()
+        self._early.show = self._show_early
+        self._here = Here(progress, self._early)
+        self._processes = 1 if first.alone else processes
+        self._began = processor_time()
+        self._search = SearchJobs([first] if series.until_failure else [], series.runs)
+
+    def run(self) -> None:
+        """Raises KeyboardInterrupt after Ctrl-C, when the series has got the rows of all runs that had begun."""
+        try:
+            self._run()
+        finally:
+            for row in self._early.unfinished():
+                self._tell(row)
+            self._search.save(last=self._series.count - 1)
+
+    @property
+    def last_failure(self) -> RunResult | None:
+        """The result of the last run in this process, if it has failed. Workers send only rows."""
+        return self._here.last_failure
+
+    def _run(self) -> None:
+        left = self._jobs()
+        if self._processes > 1 and self._series.seeds != 1 and runtime_kind_for(self._first.test).costly:
+            provenance_of(self._first.test)  # It tells of bad options and missing programs, as a first run would.
+            self._in_workers(left)
+            return
+        for job in left:
+            work_off([job], self._here, self._tell, self._goes_on, self._search.planned)
+            if not self._goes_on():
+                return
+            if self._workers_pay_off():
+                self._in_workers(left)
+                return
+
+    def _jobs(self) -> Iterator[Job]:
+        for job in CampaignPlan(tests=(self._first,), seeds=self._series.seeds).left(()):
+            yield replace(job, directory=str(run_path(self._series.runs, self._campaign, job.test)))
+
+    def _workers_pay_off(self) -> bool:
+        """Whether workers would save more time than their start takes, judging by the seeds so far."""
+        if self._series.seeds is None:
+            return self._processes > 1
+        done, left = self._series.count, self._series.seeds - self._series.count
+        if min(self._processes, left) < 2:
+            return False
+        seconds_per_seed = (processor_time() - self._began - LOADING) / done
+        saved_seeds = left - left / min(self._processes, left)
+        return saved_seeds * seconds_per_seed > LOADING
+
+    def _in_workers(self, left: Iterator[Job]) -> None:
+        test, series = self._first.test, self._series
+        self._progress(Progress("running", 0, 0))
+        is_bundled = test.system in SYSTEMS and ":" not in test.workload  # Other code may have threads or connections.
+        earlier_runs = set((series.runs / self._campaign).glob("*"))
+        unpassed: list[ResultRow] = []
+
+        def tell(row: ResultRow) -> None:
+            had_failure = series.failure is not None
+            if not row.passed:
+                unpassed.append(row)
+            self._tell(row)
+            if not self._early.unfinished():
+                self._progress(Progress("running", 0, 0))
+            if series.failure is not None and not had_failure:
+                pool.interrupt()  # Only later seeds still run.
+
+        try:
+            with Pool(
+                self._processes, forking=self._progress.silent if is_bundled else None, early=self._early
+            ) as pool:
+                try:
+                    with INTERRUPTS.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
+                        search = self._search  # A series reports its first failing seed, so no seed may overtake.
+                        work_off(left, pool, tell, self._goes_on, search.planned, search.is_ready, look_ahead=0)
+                except KeyboardInterrupt:
+                    pool.interrupt()
+                    work_off((), pool, tell, self._goes_on)
+        finally:
+            self._remove_surplus(unpassed, earlier_runs)
+
+    def _remove_surplus(self, rows: list[ResultRow], earlier_runs: set[Path]) -> None:
+        """Remove the runs of seeds after the first failure, which a single job would not have begun.
+
+        A run may have taken the place of an equal run of an earlier command. Such a directory stays.
+        """
+        failure = self._series.failure
+        surplus = (row for row in rows if failure is not None and row.number > failure.number)
+        with INTERRUPTS.held():
+            for directory in {each for row in surplus for each in self._directories_of(row)} - earlier_runs:
+                rmtree(directory, ignore_errors=True)
+
+    def _directories_of(self, row: ResultRow) -> list[Path]:
+        """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
+        if row.directory:
+            return [Path(row.directory)]
+        test = row.as_run(replace(ending_early(self._first.test), seed=row.seed))
+        wanted = run_path(self._series.runs, self._campaign, test)
+        return list(wanted.parent.glob(f"{wanted.name}*"))
+
+    def _show_early(self, row: ResultRow) -> None:
+        """The repeats of a failed run of real servers can take minutes."""
+        if runtime_kind_for(self._first.test).costly:
+            with INTERRUPTS.held(), self._progress.silent():
+                self._series.foretell(row)
+            blame = f"locate the failure (at most {LOCALIZATION_SECONDS:g} s of CPU time) and " if row.plan else ""
+            self._progress(Progress(f"rerunning seed {row.seed} to {blame}record its trace", 0, 0, KEEPS_FAILURE))
+
+    def _tell(self, row: ResultRow) -> None:
+        with INTERRUPTS.held(), self._progress.silent():
+            self._search.tell(row)
+            self._early.end(row)
+            self._series.tell(row)
+
+    def _goes_on(self) -> bool:
+        """Whether another seed may begin. Raises KeyboardInterrupt for a Ctrl-C that was held back."""
+        INTERRUPTS.hear()
+        test, series = self._first.test, self._series
+        name = series.tally.name_of(test.system)
+        position = f"{series.count + 1} of {series.seeds}" if series.seeds else f"run {series.count + 1}"
+        self._progress.label = f"{name}, seed {test.seed + series.count} ({position})"
+        return not (self._here.interrupted or series.has_failed or series.is_complete)

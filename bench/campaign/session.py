@@ -1,0 +1,326 @@
+"""One sitting of a campaign: repeats the examples of open causes, runs the tests, and keeps new examples."""
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from math import inf
+from pathlib import Path
+from shutil import rmtree
+from typing import Final, Protocol
+
+from msgspec import UNSET
+from msgspec.structs import asdict, replace
+
+from splitbrain.checkers.anomaly_names import anomaly_name
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.terminal.verbose import Line
+from splitbrain.support.interrupts import INTERRUPTS
+
+from ..runtimes.registry import runtime_kind_for
+from ..secondary_failures import CUT
+from ..storage.run_directory import run_path
+from .execution.early_verdicts import EarlyVerdicts, early_sentence, is_certain
+from .execution.job import OUT_OF_TIME, Job
+from .execution.loop import Executor, work_off
+from .execution.row import RerunRow, ResultRow
+from .execution.search_jobs import SearchJobs
+from .execution.store import HELD, REPEATS, Store, held_place, read_rows
+from .grouping.examples import ExampleSaver, put_in_place, remove_others
+from .grouping.signature import FailureSignature
+from .output import terminal
+from .tracking.campaign_run import CampaignRun
+from .tracking.reruns import RepeatJobs
+
+LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
+"""Seconds between two reports of progress: on a terminal, and elsewhere at first and later."""
+FOR_OTHER_SEEDS: Final = 0.25
+"""The share of the time that is left, in which examples may be run with other seeds: before the tests, and after."""
+
+
+class Screen(Protocol):
+    """The terminal. `say` sets its line of progress, which the other methods clear."""
+
+    @property
+    def in_place(self) -> bool: ...
+    def say(self, text: str) -> None: ...
+    def clear(self) -> None: ...
+    def show(self, lines: Sequence[Line]) -> None: ...
+    def announce(self, text: str) -> None: ...
+    def complain(self, text: str) -> None: ...
+
+
+class CampaignSession:
+    """Counts, writes and shows the runs of a campaign. `night` has counted those that are stored already."""
+
+    def __init__(
+        self,
+        night: CampaignRun,
+        store: Store,
+        keeping: ExampleSaver,
+        search: SearchJobs,
+        max_failures: int | None,
+        early: EarlyVerdicts,
+        screen: Screen,
+    ) -> None:
+        self._night = night
+        self._early = early
+        early.show = self._show_early
+        self._foretold: set[tuple[str, Origin | None, bool]] = set()
+        self._plan = night.plan
+        self._store = store
+        self._tally = tally = night.tally
+        self._repeats = RepeatJobs(night)
+        self._done = set[int]()
+        self.inputs: dict[str, str] = {}
+        for row in read_rows(night.directory):
+            self.inputs |= row.inputs or {}
+            search.tell(row)
+            self._done.add(row.number)
+        self._shrinking: dict[int, str] = {}
+        self._max_failures = max_failures
+        self._keeping = keeping
+        self._search = search
+        self._tests_ended: float | None = None
+        self.problem = ""
+        self._before = tally.ended
+        self._counted = tally.count
+        self._begun = time.monotonic()
+        self._screen = screen
+        self._often = LIVE_EVERY if self._screen.in_place else PLAIN_EVERY
+        self._next = self._begun + self._often
+
+    def beginning(self, where: str) -> str:
+        """The plan of the campaign, in a line."""
+        done = len(self._done)
+        size, tests = self._plan.size, len(self._plan.tests)
+        many = (
+            f"{size:,} run{'s' * (size != 1)}"
+            if size is not None
+            else f"seeds from {self._plan.tests[0].test.seed} for {terminal.length(self._plan.seconds or 0)}"
+        )
+        goes_on = f", {done:,} already done" if done else ""
+        each = f", {tests} configurations" if tests > 1 else ""
+        return f"campaign {self._night.about.name}: {many}{goes_on}{each}, {where}"
+
+    def run(self, executor: Executor) -> bool:
+        """Run what is left, and keep examples of what went wrong. Whether it was interrupted.
+
+        If results cannot be written any more it ends, and `problem` says why.
+        """
+        try:
+            with INTERRUPTS.held():  # until `_more` or `go_on`, so that each stored row is also counted
+                self._repeat(executor, self._repeats.examples, None)
+                self._repeat(executor, self._repeats.other_seeds, self._left())
+                jobs, search = map(self._placed, self._plan.left(self._done)), self._search
+                work_off(jobs, executor, self._tell, self._more, search.planned, search.is_ready)
+                search.save()
+                self._tests_ended = self.seconds
+                if self._keeping.examples:
+                    self._repeat(executor, self._repeats.measurements, self._left())
+                    self._keep_examples(executor)
+                rmtree(self._night.directory / HELD, ignore_errors=True)
+        except KeyboardInterrupt:
+            self._count_unfinished()
+            return True
+        except ConnectionError as error:
+            self._screen.complain(str(error))
+            return True
+        except RunDirectoryError as error:
+            self.problem = str(error)
+        return False
+
+    def shrinking(self, example: ResultRow) -> str:
+        """Why the shrinking of an example ended early or did not begin; "" if it came to its end."""
+        return self._shrinking.get(example.number, "") if self._keeping.shrink_seconds else "shrinking was turned off"
+
+    @contextmanager
+    def shown(self) -> Iterator[None]:
+        """Show in this block how far it is."""
+        try:
+            yield
+        finally:
+            self._screen.clear()
+
+    def _placed(self, job: Job) -> Job:
+        """In real time nothing happens twice: such a test is kept while it runs."""
+        if not job.alone:
+            is_held = runtime_kind_for(job.test).costly and job.number >= 0
+            return replace(job, held_in=str(held_place(self._night.directory, job.number))) if is_held else job
+        directory = run_path(self._night.directory.parent, self._night.directory.name, job.test)
+        return replace(job, directory=str(directory))
+
+    def _repeat(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
+        """Run one round of repeats after the other. If there are seconds `left`, they get only a share of these."""
+        end, before = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left, len(self._night.repeats)
+        planned = 0
+
+        def progress() -> str:
+            return terminal.repeating_progress(len(self._night.repeats) - before, planned, self.seconds, self._left())
+
+        def has_time() -> bool:
+            INTERRUPTS.hear()
+            self._report(progress)
+            return self.seconds < end
+
+        while has_time() and (jobs := next_round()):
+            planned = len(self._night.repeats) - before + len(jobs)
+            work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
+
+    def _show_early(self, row: ResultRow) -> None:
+        """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
+        failure = row.system, row.origin, is_certain(row)
+        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
+            self._foretold.add(failure)
+            self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
+
+    def _is_counted(self, row: ResultRow) -> bool:
+        """Whether the campaign has a cause with this failure."""
+        failure = row.system, FailureSignature.of(row).origin
+        return any((each.system, each.origin) == failure for each, _ in self._tally.groups)
+
+    def _count_unfinished(self) -> None:
+        """Count the failures of the tests that Ctrl-C has given up."""
+        with INTERRUPTS.held():
+            for row in self._early.unfinished():
+                if row.number >= 0 and row.number not in self._done:
+                    self._tell(row)
+
+    def _tell_repeat(self, row: ResultRow) -> None:
+        repeat = self._repeats.repeat(row)
+        self._count_repeat(repeat)
+        self._count_others(row.others or ())
+        if repeat.repeats == "measure":
+            self._beside_example(int(repeat.of), [repeat])
+
+    def _tell(self, row: ResultRow) -> None:
+        self._done.add(row.number)
+        self._search.tell(row)
+        new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
+        self.inputs |= new_inputs
+        row = replace(row, inputs=new_inputs or UNSET)
+        self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
+        if not any(row.number == each.number for group in self._tally.groups.values() for each in group.examples):
+            rmtree(held_place(self._night.directory, row.number), ignore_errors=True)
+        self._count_others(row.others or ())
+
+    def _beside_example(self, example: int, repeats: Iterable[RerunRow]) -> None:
+        """Take repeats of an example. Another failure among them is mostly the same bug, and is only shown.
+
+        Beside a known cause it is a cause of its own, because the campaign would otherwise pass.
+        """
+        groups = self._tally.groups.values()
+        is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
+        for row in repeats:
+            failure = row.system, row.origin, True
+            if not row.found_by or self._is_counted(row):
+                continue
+            doubt = f" ({CUT})" if "partial-workload" in row.doubts else ""
+            if is_known and not doubt:
+                self._count_others([row])
+            elif failure not in self._foretold:
+                self._foretold.add(failure)
+                name = self._tally.name_of(row.system)
+                found = f"{anomaly_name(row.name)}{doubt}"
+                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {found}")])
+
+    def _count_others(self, rows: Iterable[RerunRow]) -> None:
+        for row in rows:
+            self._count_repeat(self._repeats.second(row))
+
+    def _count_repeat(self, row: RerunRow) -> None:
+        with Store(self._night.directory, REPEATS) as store:
+            self._count(store, row)
+
+    def _count(self, store: Store, row: ResultRow) -> None:
+        if row.directory and row.passed:
+            rmtree(row.directory, ignore_errors=True)
+        kept = Path(row.directory).name if row.directory and not row.passed else ""
+        row = replace(row, at=round(self.seconds, 3), directory=kept, others=UNSET)
+        self._early.end(row)
+        first = self._night.add(row)
+        store.write(row)  # If the disk is full, the row has counted all the same.
+        if first is not None:
+            self._screen.show(terminal.cause_lines(first))
+
+    def _keep_examples(self, executor: Executor) -> None:
+        """Keep one run of each cause in any case. Shrink it, and keep further runs, as far as the time allows."""
+        directory, keeping = self._night.directory, self._keeping
+        first, further = keeping.missing()
+        had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
+        durations: list[float] = []
+        places = {job.number: Path(str(job.directory)) for job in (*first, *further)}
+        tests = {job.number: job.test for job in (*first, *further)}
+        waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
+        self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
+
+        def tell(row: ResultRow) -> None:
+            put_in_place(row, places[row.number])
+            again = RerunRow(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
+            self._beside_example(row.number, [again, *(row.others or ())])
+            if row.number in waiting:
+                waiting.remove(row.number)
+                self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
+            durations.append(row.seconds)
+            if row.tested is None and row.number in had_results:
+                self._screen.show(
+                    [Line(printable(f"note: seed {row.seed} of {row.system}, rerun: {row.sentence}"), "unsure")]
+                )
+
+        def progress() -> str:
+            return terminal.keeping_progress(
+                len(durations), len(places), self.seconds, self._left(), shrinks=bool(waiting)
+            )
+
+        def go_on() -> bool:
+            INTERRUPTS.hear()
+            self._report(progress)
+            return True
+
+        def has_time() -> bool:
+            left = self._left()
+            return go_on() and (left is None or left > min(durations, default=0))
+
+        if any(job.shrink_seconds for job in (*first, *further)):
+            self._screen.say(progress())
+        work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
+        work_off(further, executor, tell, has_time, lambda job: keeping.with_share(job, further, self._left()))
+        self._shrinking |= dict.fromkeys(waiting, OUT_OF_TIME)
+        remove_others(directory, self._plan, self._tally)
+
+    def _more(self) -> bool:
+        INTERRUPTS.hear()
+        self._report(self._progress)
+        if self._max_failures is not None and self._tally.failures >= self._max_failures:
+            return False
+        left = self._left()
+        return left is None or left > self._keeping.reserve() + self._tally.longest_test
+
+    def _report(self, progress: Callable[[], str]) -> None:
+        """Show the progress, if it is time for that."""
+        now = time.monotonic()
+        if now >= self._next:
+            self._screen.say(progress())
+            self._often = self._often if self._screen.in_place else min(2 * self._often, SELDOM)
+            self._next = now + self._often
+
+    def _left(self) -> float | None:
+        """The seconds until the campaign must end; None if it has no such limit."""
+        return None if self._plan.seconds is None else self._plan.seconds - self.seconds
+
+    def _progress(self) -> str:
+        seconds = time.monotonic() - self._begun
+        text = terminal.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+        failed = sum(bool(row.found_by) for row in self._early.unfinished())
+        return f"{text}; rerunning {pluralize(failed, 'failed run')}" if failed else text
+
+    @property
+    def keeping_seconds(self) -> float:
+        """The part of `seconds` that came after the tests, in which examples were kept and shrunk."""
+        return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
+
+    @property
+    def seconds(self) -> float:
+        """For how long the campaign has run, all sittings together, in seconds."""
+        return self._before + time.monotonic() - self._begun

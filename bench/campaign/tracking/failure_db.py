@@ -1,0 +1,222 @@
+"""The causes that a campaign hands on to the next one of its name. They are stored in its `causes.json`.
+
+Tests are held as plain data here, so that the file can be read without the code of any system.
+"""
+
+import hashlib
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any, Final, TypeAlias
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.events.files import as_json
+from splitbrain.reports.formatting.labels import group_name, status_name
+from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.terminal.verbose import Tone
+
+from ..grouping.statuses import FAILING, STATUSES, Status
+
+CAUSES: Final = "causes.json"
+FORMAT: Final = 1
+RETAINED_CAMPAIGNS: Final = 30
+"""The number of campaigns of one name that are kept whole, and whose history is remembered."""
+
+Seeds: TypeAlias = tuple[tuple[int, int], ...]
+"""Ranges of seeds, each with its first seed and the one after its last."""
+
+
+class NewerFormatError(RunDirectoryError):
+    """A later version of Splitbrain has written the file."""
+
+
+class Example(msgspec.Struct, frozen=True, kw_only=True):
+    """A run with the cause. The first four fields are as in its row; `directory` is relative to `runs/`, or ""."""
+
+    cause: str
+    place: str = ""
+    formerly: str = ""
+    name: str
+    sentence: str
+    test: dict[str, Any]
+    directory: str = ""
+    failure: str = ""
+    """The `key` of its row."""
+    origin: Origin | None = None
+    failed_at: int | None = None
+
+    @property
+    def key(self) -> str:
+        """The name by which a repeat refers to the example."""
+        return hashlib.blake2b(as_json((self.cause, self.test)), digest_size=6).hexdigest()
+
+
+class Sample(msgspec.Struct, frozen=True, kw_only=True):
+    """The runs of one test: `runs` with their `operations` while the cause was there, and `passes` since then.
+
+    A simulated run counts once, however many campaigns have run its seed.
+    """
+
+    test: dict[str, Any]
+    failures: int = 0
+    runs: int = 0
+    operations: int = 0
+    seeds: Seeds = ()
+    passes: float = 0.0
+    passed_seeds: Seeds = ()
+
+
+class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
+    """The first example with other seeds. While the cause was there, its plan had `failures` in `runs`.
+
+    Since then `tried` further seeds have run. Its plan has `passes` among them, and its test `test_passes`.
+    """
+
+    failures: int = 0
+    runs: int = 0
+    tried: int = 0
+    passes: int = 0
+    test_passes: int = 0
+
+
+class StatusEntry(msgspec.Struct, frozen=True):
+    """A cause in one campaign: the number of `tests` and of `repeats` that had it.
+
+    `runs` counts all runs of the tests that had it. Releases up to 0.7 did not store it.
+    """
+
+    status: Status
+    tests: int = 0
+    repeats: int = 0
+    runs: int | None = None
+
+    @property
+    def is_seen(self) -> bool:
+        return bool(self.tests or self.repeats)
+
+
+class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
+    """A failure group that is tracked across campaigns.
+
+    Attributes:
+        system: The system's identifier in `Test`. `system_name` is its display name.
+        failed: False for a group of runs without a verdict.
+        status_history: The group's status by campaign directory, oldest first.
+    """
+
+    system: str
+    system_name: str
+    bug: str | None = None
+    options: str = ""
+    failed: bool = True
+    examples: tuple[Example, ...]
+    samples: tuple[Sample, ...] = ()
+    repeats: RerunCounts = RerunCounts()
+    passes_since_seen: int = msgspec.field(default=0, name="looked")
+    last_seen: str
+    status_history: dict[str, StatusEntry] = msgspec.field(default_factory=dict, name="marks")
+
+    @property
+    def name(self) -> str:
+        return self.examples[0].name
+
+    @property
+    def full_name(self) -> str:
+        return f"{self.system_name}: {group_name(self.name)}"
+
+    @property
+    def status(self) -> Status:
+        return [*self.status_history.values()][-1].status
+
+    @property
+    def is_open(self) -> bool:
+        return self.failed and self.status != "gone"
+
+    @property
+    def frequency(self) -> tuple[int, int]:
+        """In how many runs of its tests it was seen, and of how many."""
+        return sum(each.failures for each in self.samples), sum(each.runs for each in self.samples)
+
+
+class Summary(msgspec.Struct, frozen=True, kw_only=True):
+    """One campaign in the words of its last line. It `started` so many seconds after 1970; 0 if no test has ended."""
+
+    directory: str
+    started: float
+    outcome: str
+    shortfall: str = ""
+    objection: str = ""
+
+
+class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
+    """The content of the file. `nights` are the campaigns so far, the newest last."""
+
+    format: int = FORMAT
+    name: str = ""
+    next_seed: int = 0
+    nights: tuple[Summary, ...] = ()
+    causes: tuple[TrackedFailure, ...] = ()
+
+    @property
+    def counts(self) -> Counter[Status]:
+        """The number of causes with each status in the newest campaign."""
+        newest = self.nights[-1].directory if self.nights else ""
+        return Counter(cause.status for cause in self.causes if newest in cause.status_history)
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether a cause makes the newest campaign fail."""
+        return any(status in FAILING for status in self.counts)
+
+
+class _Format(msgspec.Struct):
+    format: int
+
+
+def read_memory(directory: Path) -> FailureDatabase | None:
+    """The memory after a campaign; None if it has written none. Raises RunDirectoryError if it cannot be read."""
+    path = directory / CAUSES
+    try:
+        stored = path.read_bytes()
+        if msgspec.json.decode(stored, type=_Format).format > FORMAT:
+            raise NewerFormatError(f"{path}: written by a newer version of Splitbrain: upgrade, or use another --name")
+        memory = msgspec.json.decode(stored, type=FailureDatabase)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    except (msgspec.DecodeError, UnicodeError) as error:
+        raise RunDirectoryError(f"{path}: not a valid campaign history: {error}") from None
+    if not memory.nights or not all(
+        cause.examples and cause.samples and cause.status_history for cause in memory.causes
+    ):
+        raise RunDirectoryError(f"{path}: not a valid campaign history: it contains an empty list")
+    return memory
+
+
+def as_text(memory: FailureDatabase) -> str:
+    """The file. Its order is that of the memory, because the order of `marks` has a meaning."""
+    return msgspec.json.format(msgspec.json.encode(memory), indent=1).decode() + "\n"
+
+
+def headline(counts: Counter[Status]) -> str:
+    """For example `1 new failure group, 1 known`. Inconclusive runs are not counted."""
+    parts: list[str] = []
+    for status in (each for each in STATUSES if counts[each] and each != "no verdict"):
+        noun = "" if parts else "failure group" if counts[status] == 1 else "failure groups"
+        state = "open but not seen" if status == "not seen" else status_name(status)
+        words = (state, noun) if status in ("new", "known") else (noun, state)
+        parts.append(" ".join(filter(None, (f"{counts[status]:,}", *words))))
+    return ", ".join(parts)
+
+
+def tone_of(status: Status) -> Tone:
+    """The colour of a cause with this status."""
+    return "bad" if status in FAILING else "good" if status == "gone" else "dim" if status == "known" else "unsure"
+
+
+def in_order(causes: Iterable[TrackedFailure]) -> list[TrackedFailure]:
+    """The causes by their status, new ones first."""
+    return sorted(causes, key=lambda cause: STATUSES.index(cause.status))

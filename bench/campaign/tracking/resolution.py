@@ -1,0 +1,106 @@
+"""Adds up the runs that have looked for a cause, and decides whether so many passes show that it is gone."""
+
+from bisect import bisect_left
+from collections.abc import Container, Sequence
+from math import prod
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from ..grouping.signature import FailureSignature
+from .failure_db import Sample, Seeds, TrackedFailure
+
+SIGNIFICANT: Final = 0.05
+"""A cause is gone if chance would hide it so seldom."""
+
+
+class Outcome(NamedTuple):
+    """One run of a test. It has no `symptom` if it has passed, and no `seed` if its seed does not repeat it."""
+
+    seed: int | None
+    operations: int
+    symptom: FailureSignature | None
+
+
+def is_gone(cause: TrackedFailure) -> bool:
+    """Whether the passes since it was last seen would be unlikely if it were still there."""
+    return round(_chance(cause), 9) <= SIGNIFICANT
+
+
+def missing_passes(cause: TrackedFailure) -> int:
+    """The number of further passes after which it is gone, if they are those of the test that had it most often."""
+    best = max(cause.samples, key=lambda each: each.failures / each.runs)
+
+    def is_enough(more: int) -> bool:
+        samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in cause.samples)
+        return is_gone(replace(cause, samples=samples))
+
+    return bisect_left(range(round(best.runs / SIGNIFICANT)), True, key=is_enough)
+
+
+def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
+    """The probability that all failures fall into the earlier runs, if nothing has changed (Fisher's exact test).
+
+    It is 1 in 20 for 3 failures in 3 runs and 3 runs now, and also for 1 failure in 10 runs and 190 runs now.
+    """
+    return prod((runs_before - drawn) / (runs_before + runs_now - drawn) for drawn in range(failures))
+
+
+def with_failures(sample: Sample, outcomes: Sequence[Outcome], symptoms: Container[FailureSignature]) -> Sample:
+    """The sample after a campaign that has seen the cause. So the passes before it were runs with the cause there."""
+    passes, seeds = round(sample.passes), _joined(*sample.seeds, *sample.passed_seeds)
+    operations = sample.operations + passes * sample.operations // max(1, sample.runs)
+    fresh = _fresh(outcomes, seeds)
+    failures = max(
+        1, sample.failures + sum(each.symptom in symptoms for each in fresh)
+    )  # A repeat may be the only one.
+    return Sample(
+        test=sample.test,
+        failures=failures,
+        runs=max(failures, sample.runs + passes + len(fresh)),
+        operations=operations + sum(each.operations for each in fresh),
+        seeds=_joined(*seeds, *_seeds(outcomes)),
+    )
+
+
+def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, int]:
+    """The sample after a campaign that has not seen the cause, and the number of runs that were counted.
+
+    If the runs are much shorter than the earlier ones, they count for less.
+    """
+    passed = [each for each in _fresh(outcomes, sample.passed_seeds) if each.symptom is None]
+    by_length = sum(each.operations for each in passed) * sample.runs / (sample.operations or 1)
+    weight = by_length if sample.operations and by_length < len(passed) / 2 else len(passed)
+    seeds = _joined(*sample.passed_seeds, *_seeds(outcomes))
+    return replace(sample, passes=sample.passes + weight, passed_seeds=seeds), len(passed)
+
+
+def _chance(cause: TrackedFailure) -> float:
+    """Each test is weighed by itself, and so is the plan of the example if it has failed with other seeds.
+
+    If it has not, its passes count as those of its test, or for less if it may fail less often than that: no
+    failure in n runs is taken as half a failure in n + 1.
+    """
+    repeats, (first, *others) = cause.repeats, cause.samples
+    weight = 0.0 if repeats.failures else min(1.0, first.runs / first.failures / 2 / (repeats.runs + 1))
+    first = replace(first, passes=first.passes + repeats.test_passes + weight * repeats.passes)
+    of_tests = prod(chance_of_none(each.failures, each.runs, each.passes) for each in (first, *others))
+    return of_tests * chance_of_none(repeats.failures, repeats.runs, repeats.passes)
+
+
+def _fresh(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:
+    return [each for each in outcomes if each.seed is None or not any(a <= each.seed < b for a, b in counted)]
+
+
+def _seeds(outcomes: Sequence[Outcome]) -> list[tuple[int, int]]:
+    return [(each.seed, each.seed + 1) for each in outcomes if each.seed is not None]
+
+
+def _joined(*ranges: tuple[int, int]) -> Seeds:
+    joined: list[tuple[int, int]] = []
+    for first, end in sorted(ranges):
+        if joined and first <= joined[-1][1]:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
+        else:
+            joined.append((first, end))
+    return tuple(joined)

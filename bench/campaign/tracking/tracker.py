@@ -1,0 +1,242 @@
+"""Tracks a failure group from earlier campaign runs during the current one.
+
+A stored group (`TrackedFailure`) has *examples*, which are failed runs to rerun, and *samples*, which are run counts
+per test. This module maps both to the tests of the current campaign plan, and recognizes the failure when it recurs.
+"""
+
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports.model import legacy
+from splitbrain.systems import large_values
+from splitbrain.systems.running.names import is_cluster
+
+from ...definition.test import OPTIONS, Test, as_data
+from ...exit_codes import INVALID
+from ..execution.job import Job
+from ..execution.row import RerunRow
+from ..execution.store import CampaignMetadata
+from ..grouping.signature import FailureSignature, is_known
+from .failure_db import Example, RerunCounts, Sample, TrackedFailure
+
+SYSTEM_FIELDS: Final = ("system", "bug", "options", "binaries", "upgrade", "remote", "include")
+"""These define the system under test. A rerun takes them from the current plan, because a change may be the fix."""
+INCIDENTAL_FIELDS: Final = (
+    *("seed", "plan", "binaries", "remote", "planner", "date", "include"),
+    *("open_ended", "time", "operations", "pins_operations", "heal_on_violation"),
+)
+"""Tests that differ only in these fields can find the same failures. Much shorter runs count for less."""
+
+
+@dataclass
+class FailureTracker:
+    """The state of one stored failure group during the current campaign run.
+
+    Attributes:
+        cause: The group as it was stored.
+        about: The description of the current campaign run.
+        places: The indices of the plan's tests that run the group's system. Empty if it is no longer tested.
+        known: Whether the group matches one of the campaign's `known` patterns.
+        keys: The symptom keys that identify the group.
+        repeats: The results of rerunning its examples so far.
+    """
+
+    cause: TrackedFailure
+    about: CampaignMetadata
+    places: Sequence[int]
+    known: bool
+    keys: set[Hashable] = field(default_factory=set)
+    repeats: list[RerunRow] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        for example in self.cause.examples:
+            self.keys.update(self.keys_of(example))
+
+    def keys_of(self, example: Example) -> set[Hashable]:
+        """Return the example's symptom keys for the current system. Its text is a key only if it has no origin."""
+        subject = self._test_at(self.places[0]) if self.places else self.cause
+        symptom = _symptom_of(example, subject.system, subject.bug)
+        return {symptom.key} if example.origin else symptom.keys
+
+    def add(self, rerun: RerunRow) -> None:
+        """Record a rerun if it belongs to this group. If it reproduces an example, learn the failure's current key."""
+        for example in self.cause.examples:
+            if rerun.of == example.key:
+                self.repeats.append(rerun)
+                if rerun.repeats == "example" and rerun.exit_code == INVALID and _is_reproduction(rerun, example):
+                    self.keys.add(FailureSignature.of(rerun).key)
+
+    def has(self, symptom: FailureSignature) -> bool:
+        return not self.keys.isdisjoint(symptom.keys)
+
+    def fails_again(self, example: Example) -> bool:
+        """Return whether a rerun of the example, with its original seed, had this group's failure."""
+        reruns = (rerun for rerun in self.repeats if rerun.of == example.key and rerun.repeats == "example")
+        return any(map(self._has_same_failure, reruns))
+
+    @property
+    def is_reproduced(self) -> bool:
+        return any(map(self._has_same_failure, self.repeats))
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the first example no longer tests for the failure: it cannot run, or every rerun was inconclusive."""
+        example = self.cause.examples[0]
+        reruns = [rerun for rerun in self.repeats if rerun.of == example.key and rerun.repeats != "test"]
+        has_verdict = any(rerun.has_looked or rerun.exit_code == INVALID for rerun in reruns)
+        if reruns and not has_verdict:
+            return True
+        return self.updated(example.test) is None
+
+    def with_repeats(self) -> TrackedFailure:
+        """Return the group with the reruns added to its counts. An original seed proves little, and is not counted."""
+        reruns = [rerun for rerun in self.repeats if rerun.repeats != "example"]
+        passed_kinds = [rerun.repeats for rerun in reruns if rerun.has_looked]
+        old_counts = self.cause.repeats
+        new_counts = replace(
+            old_counts,
+            tried=old_counts.tried + len(reruns),
+            passes=old_counts.passes + passed_kinds.count("plan"),
+            test_passes=old_counts.test_passes + passed_kinds.count("test"),
+        )
+        return replace(
+            self.cause, repeats=new_counts, passes_since_seen=self.cause.passes_since_seen + len(passed_kinds)
+        )
+
+    def nearest(self, stored: Mapping[str, Any]) -> int:
+        """Return the index of the current test that differs least from a stored test, comparing system fields first."""
+        stored = _without_search_options(stored)
+
+        def distance(index: int) -> tuple[int, int]:
+            current = stored_test(self._test_at(index))
+            differing_fields = {name for name in OPTIONS if current.get(name) != stored.get(name)}
+            return len(differing_fields.intersection(SYSTEM_FIELDS)), len(differing_fields)
+
+        return min(self.places, key=distance)
+
+    def updated(self, stored: Mapping[str, Any]) -> Test | None:
+        """Adapt a stored test to the current system. Return None if the result is invalid or must not run.
+
+        The user's own clusters and hosts run only tests from the current plan. For them, return the nearest current
+        test with the stored seed, provided that the two tests are equivalent (see `setting_of`).
+        """
+        current = self._test_at(self.nearest(stored))
+        system_fields = {name: getattr(current, name) for name in SYSTEM_FIELDS}
+        if _aim_of(stored).get("enlarges_values"):
+            options = dict(current.options) | {large_values.OPTION: "large"}
+            system_fields["options"] = tuple(options.items())
+        try:
+            test = msgspec.convert({**stored, **msgspec.to_builtins(system_fields)}, Test)
+            runs_in_real_time = Job(test=test).alone
+            runs_on_user_hosts = runs_in_real_time and (test.remote is not None or is_cluster(test.system))
+        except (msgspec.ValidationError, SplitbrainError):
+            return None
+        if not runs_on_user_hosts:
+            return test
+        return replace(current, seed=test.seed) if setting_of(test) == setting_of(current) else None
+
+    def looking(self, sample: Sample) -> list[int]:
+        """Return the indices of the current tests that are equivalent to the sample's test.
+
+        If there are none and the group `is_stuck`, fall back to the nearest test.
+        """
+        test = self.updated(sample.test)
+        if test is not None:
+            indices = [index for index in self.places if setting_of(self._test_at(index)) == setting_of(test)]
+            if indices:
+                return indices
+        return [self.nearest(sample.test)] if self.is_stuck else []
+
+    def _test_at(self, index: int) -> Test:
+        return self.about.plan.tests[index].test
+
+    def _has_same_failure(self, rerun: RerunRow) -> bool:
+        return rerun.exit_code == INVALID and self.has(FailureSignature.of(rerun))
+
+
+def watches(group: TrackedFailure, about: CampaignMetadata) -> Iterator[FailureTracker]:
+    """Yield one tracker for the group, or split it in two if only some of its examples match a `known` pattern."""
+    indices = _test_indices(group, about)
+    system = about.plan.tests[indices[0]].test.system if indices else group.system
+    system_names = (group.system, group.system_name, system, about.names.get(system, system))
+    examples_by_known: dict[bool, list[Example]] = {}
+    for example in group.examples:
+        known = is_known(_symptom_of(example, system, group.bug), example.name, system_names, about.known)
+        examples_by_known.setdefault(known, []).append(example)
+    for known, examples in examples_by_known.items():
+        subgroup = group
+        if len(examples_by_known) > 1:
+            subgroup = replace(as_rarest(group), examples=tuple(examples))
+        if examples[0] is not group.examples[0]:
+            subgroup = replace(subgroup, repeats=RerunCounts())  # The rerun counts describe only the first example.
+        yield FailureTracker(subgroup, about, indices, known)
+
+
+def as_rarest(group: TrackedFailure) -> TrackedFailure:
+    """Assume one failure per sample. When a group is split, each part's share of the failures is unknown."""
+    return replace(group, samples=tuple(replace(sample, failures=1) for sample in group.samples))
+
+
+def stored_test(test: Test) -> dict[str, Any]:
+    """Round-trip a test through JSON, so that it can be compared with stored tests."""
+    data: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(as_data(test)))
+    return data
+
+
+def _aim_of(stored: Mapping[str, Any]) -> Mapping[str, Any]:
+    return stored.get("plan", {}).get("aim") or {}
+
+
+def setting_of(test: Test) -> Hashable:
+    """Return a key that is equal for *equivalent* tests, which differ only in `INCIDENTAL_FIELDS`."""
+    return repr([getattr(test, name) for name in OPTIONS if name not in INCIDENTAL_FIELDS])
+
+
+def _symptom_of(example: Example, system: str, bug: str | None) -> FailureSignature:
+    origin = example.origin or legacy.origin_of(example.cause, example.sentence)
+    return FailureSignature(system, bug, origin, place=example.place, cause=example.cause, formerly=example.formerly)
+
+
+def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
+    """Return whether a rerun has the same failure as its example, even at another crash point.
+
+    An edit can change a bug's origin, for example by renaming a function or rewording an invariant's message.
+    The same test then still fails in the same nanosecond.
+    """
+    symptom = FailureSignature.of(rerun)
+    stored_origin = _symptom_of(example, rerun.system, rerun.bug).origin
+    if symptom.origin.across_versions == stored_origin.across_versions:
+        return True
+    if example.origin is None:
+        return example.cause in symptom.wordings
+    is_same_kind = (symptom.origin.finder, symptom.origin.error) == (stored_origin.finder, stored_origin.error)
+    return is_same_kind and rerun.failed_at == example.failed_at
+
+
+def _without_search_options(stored: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Remove the large-values option if a crash-point search added it."""
+    if not _aim_of(stored).get("enlarges_values"):
+        return stored
+    return {**stored, "options": [option for option in stored["options"] if option[0] != large_values.OPTION]}
+
+
+def _test_indices(group: TrackedFailure, about: CampaignMetadata) -> list[int]:
+    """Find the plan's tests of the group's system, matching by module or else by declared name.
+
+    Removing a planted bug from the plan counts as fixing it, so the tests without a bug are the fallback.
+    """
+    tests = [job.test for job in about.plan.tests]
+    if any(test.system == group.system for test in tests):
+        system = group.system
+    else:
+        system = next((module for module, name in about.names.items() if name == group.system_name), "")
+
+    def indices_with_bug(bug: str | None) -> list[int]:
+        return [index for index, test in enumerate(tests) if test.system == system and test.bug == bug]
+
+    return indices_with_bug(group.bug) or indices_with_bug(None)

@@ -1,0 +1,178 @@
+"""Judges every reading that a file allows, and finds the question on which the verdict depends."""
+
+from collections import deque
+from collections.abc import Callable, Hashable, Sequence
+from dataclasses import replace
+from time import monotonic
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.field_mapping import Ambiguity, FieldMapping, Options, command_line
+from splitbrain.histories.history import History
+from splitbrain.histories.time_limit import OutOfTimeError, time_limit
+
+MOST: Final = 100
+"""How many readings of one file are judged."""
+
+
+class Alternative(Struct, frozen=True):
+    """One answer to a question: the grade that follows from it, and the options that give this grade."""
+
+    label: str
+    grade: str
+    options: str
+    advice: str = ""
+    """The advice to show if no option gives this answer."""
+    next_question: str = ""
+    """The subject on which the verdict still depends after this answer. The grade is then `unknown`."""
+
+
+class Comparison(Struct, frozen=True):
+    """The result in a sentence. There are `alternatives` unless all readings agree."""
+
+    sentence: str
+    alternatives: tuple[Alternative, ...] = ()
+
+
+class ReadingGrade(Struct, frozen=True):
+    """The result of judging one reading."""
+
+    grade: str
+    has_model: bool
+    interrupted: bool
+    has_only_writes: bool = False
+
+
+class _GradedReading(Struct, frozen=True):
+    """One reading. Its `questions` are those that its `options` leave open; `grade` is empty if no model fits it."""
+
+    options: Options
+    questions: Sequence[Ambiguity]
+    grade: str
+    unused: Sequence[tuple[str, str]] = ()
+    has_only_writes: bool = False
+
+    def contradicts(self, grade: str) -> bool:
+        """A reading in which nothing succeeded does not count, because a recorder has some word for success."""
+        return grade == "invalid" if self.has_only_writes else self.grade not in ("", "vacuous", grade)
+
+    def answering(self, count: int) -> Options:
+        """The options, with the choice that was taken for the first questions."""
+        taken = (next(iter(each.choices.values())) for each in self.questions[:count])
+        return {key: value for each in (self.options, *taken) for key, value in each.items() if key not in self.unused}
+
+
+class _Fork(Struct, frozen=True):
+    """The question to ask. If the search `is_cut_short`, the verdict is not known to depend on it."""
+
+    question: Ambiguity
+    is_cut_short: bool = False
+
+
+def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
+    """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit.
+
+    Raises OutOfTimeError if it ends before a reading is decided, because that is no disagreement.
+    """
+    readings = _Readings(history, judge, budget)
+    first = readings.judged({})
+    fork = readings.fork_of(first)
+    if fork is None:
+        subjects = ", or ".join(each.subject for each in first.questions)
+        agreement = f"the file does not specify {subjects}; every interpretation gives this verdict"
+        return Comparison(agreement if first.grade else "")
+    question = fork.question
+    alternatives = [readings.alternative(label, options) for label, options in question.choices.items()]
+    if question.doubt:
+        alternatives.append(Alternative(question.doubt.label, "unknown", "", question.doubt.advice))
+    beginning = "There are too many interpretations to check. Specify" if fork.is_cut_short else "It depends on"
+    return Comparison(f"{beginning} {question.subject}:", tuple(alternatives))
+
+
+class _Readings:
+    """The readings of one file. Each is judged at most once."""
+
+    def __init__(self, history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> None:
+        self._history = history
+        self._judge = judge
+        self._budget = budget
+        self._end = None if budget.seconds is None else monotonic() + budget.seconds
+        self._judged: dict[Hashable, _GradedReading] = {}
+
+    def judged(self, options: Options) -> _GradedReading:
+        key = tuple(options.items())
+        if key not in self._judged:
+            self._judged[key] = self._read_and_judge(options)
+        return self._judged[key]
+
+    def fork_of(self, first: _GradedReading) -> _Fork | None:
+        """Return the open question of this reading that leads to another verdict, or None if all answers agree."""
+        waiting = deque[tuple[_GradedReading, Ambiguity | None]]([(first, None)])
+        count = 1
+        while waiting:
+            parent, origin = waiting.popleft()
+            for place, question in enumerate(parent.questions):
+                if {"valid": question.only_excuses, "invalid": question.only_adds}.get(parent.grade):
+                    continue
+                others = self._other_answers(parent, place)
+                count += len(others)
+                asked = origin or question
+                is_settled = question.doubt is None or (question.doubt.only_adds and parent.grade == "invalid")
+                if not is_settled and parent is first and first.grade:
+                    return _Fork(asked)
+                if any(each.contradicts(first.grade) for each in others):
+                    return _Fork(asked)
+                if count > MOST or self._is_late():
+                    return _Fork(asked, is_cut_short=True)
+                waiting += [(each, asked) for each in others]
+        return None
+
+    def alternative(self, label: str, options: Options) -> Alternative:
+        """Return the result of giving only this answer. The user must still be asked any other open question."""
+        try:
+            reading = self.judged(options)
+            fork = self.fork_of(reading)
+        except OutOfTimeError:
+            return Alternative(label, "unknown", command_line(options))
+        command = command_line(reading.answering(0))
+        if fork is not None:
+            return Alternative(label, "unknown", command, next_question=fork.question.subject)
+        return Alternative(label, reading.grade or "unknown", command)
+
+    def _other_answers(self, parent: _GradedReading, place: int) -> list[_GradedReading]:
+        _, *choices = parent.questions[place].choices.values()
+        readings = []
+        for choice in choices:
+            reading = self.judged({**parent.answering(place), **choice})
+            if place and not reading.grade:  # An earlier answer may not fit this one.
+                reading = self.judged({**parent.options, **choice})
+            readings.append(reading)
+        return readings
+
+    def _read_and_judge(self, options: Options) -> _GradedReading:
+        history, budget, end = self._history, self._budget, self._end
+        try:
+            with time_limit(None if end is None else end - monotonic()):
+                read = history.reread(options) if options and history.reread else history
+            checked = self._judge(
+                read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001))
+            )
+        except HistoryError:  # the file does not allow this reading
+            return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
+        except UsageError:  # the level or the model that the user has named does not fit this reading
+            if not options:
+                raise
+            return _GradedReading(options, (), "")
+        if checked.interrupted:
+            raise KeyboardInterrupt
+        if checked.grade == "unknown" and self._is_late():
+            raise OutOfTimeError
+        reading = read.reading or FieldMapping()
+        grade = checked.grade if checked.has_model else ""
+        return _GradedReading(options, reading.questions, grade, reading.unused, checked.has_only_writes)
+
+    def _is_late(self) -> bool:
+        return self._end is not None and monotonic() > self._end

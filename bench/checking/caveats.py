@@ -1,0 +1,112 @@
+"""The caveats of a run that passes: the things that it should have tested, and did not."""
+
+from splitbrain.reports.formatting.text import duration, pluralize
+from splitbrain.reports.model.caveat import Caveat
+from splitbrain.systems.groups import tells_roles
+from splitbrain.systems.stores.adapter import StoreAdapter
+
+from ..definition.catalogue import bundled
+from .missed_faults import missed_faults
+from .run_metrics import RunMetrics, span_of
+from .unread_keys import unread_keys
+
+
+def caveats_of(run: RunMetrics) -> tuple[Caveat, ...]:
+    """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
+    texts = {}
+    if not run.is_chosen and run.played.summary.healed_at is not None:
+        texts = {
+            "fewer-operations": _operations_left(run),
+            "more-operations": _operations_exceeded(run),
+            "no-failover": _no_failover(run),
+            "incomplete-final-reads": unread_keys(run) or _unanswered(run),
+        }
+    return (
+        *(Caveat(code, text) for code, text in texts.items() if text),
+        *missed_faults(run),
+        *run.played.world.caveats,
+    )
+
+
+def extent_of(run: RunMetrics) -> str:
+    """The duration of the fault phase, and the cap on operations if the run reached it."""
+    cap = run.test.operations
+    extent = f"ran for {duration(run.end - run.played.summary.started_at)}"
+    if not run.is_chosen and run.requested >= cap:
+        return f"{extent}, until the limit of --operations {cap} (which excludes recovery checks and final reads)"
+    return extent
+
+
+def _operations_left(run: RunMetrics) -> str:
+    """The caveat of a run without --time that ended before the number of operations that the user asked for."""
+    test = run.test
+    if not test.open_ended or run.requested >= test.operations or test.plan or not test.has_explicit_operations:
+        return ""
+    share = f"{run.requested:,} of {test.operations:,} operations"
+    successes = (each.completed or 0 for each in run.operations if each.outcome == "ok" and each.invoked < run.end)
+    started_at = run.played.summary.started_at
+    if test.is_counted and run.end - max(successes, default=started_at) >= test.time:
+        return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
+    if not test.is_counted and run.end - started_at >= test.time:
+        return f"the default time limit ended the run after {share}: pass --time"
+    return f"the fault phase ended after {share}: pass --time for a longer run"
+
+
+def _operations_exceeded(run: RunMetrics) -> str:
+    test = run.test
+    if not (test.plan and test.plan.chooses_faults and test.has_explicit_operations):
+        return ""
+    if run.requested <= test.operations:
+        return ""
+    return (
+        f"the run had {run.requested:,} operations: --operations {test.operations} does not limit crash-point "
+        "injection or quorum churn, but --time does"
+    )
+
+
+def _no_failover(run: RunMetrics) -> str:
+    test, model, tested = run.test, run.system.fault_model, run.tested
+    if test.probe is not None and tested.failovers == 0:
+        leader = ", ".join(run.leaders.at(run.end))
+        advice = (
+            f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
+        )
+        return f"no failover was tested: {advice}"
+    if _lacks_roles(run) and tested.episodes:
+        advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
+        if isinstance(run.system.database, StoreAdapter):
+            advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
+        return f"no fault targeted a leader: {advice}"
+    if not tested.failover_missed or model.failover == 0:
+        return ""
+    if test.schedule:
+        advice = "lengthen the faults in the schedule"
+    elif run.system.cluster is not None:
+        advice = "raise fault_time in the cluster file, and --time"
+    elif model.failover is None and not bundled(test.system):
+        advice = "set the system's `failover` time, and try other seeds (--seeds 20)"
+    elif test.open_ended or not model.foreign:
+        advice = "try more seeds for longer faults (--seeds 20)"
+    else:
+        advice = "omit --time so that the run waits for a failover"
+    longest = max((stop - start for start, stop in (span_of(each, run.end) for each in run.on_leaders)), default=0)
+    return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
+
+
+def _unanswered(run: RunMetrics) -> str:
+    """The caveat of a run with final requests that no client got an answer to."""
+    final = run.final_operations
+    asked = {(each.f, each.key, each.input) for each in final}
+    unanswered = asked - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
+    if not unanswered:
+        return ""
+    share = f"{len(unanswered):,} of {pluralize(len(asked), 'final request')}"
+    return f"{share} did not succeed, so a lost write may have gone unnoticed"
+
+
+def _lacks_roles(run: RunMetrics) -> bool:
+    """Whether the user's own adapter starts several servers, and does not say which of them leads."""
+    test, system = run.test, run.system
+    if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
+        return False
+    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles(system.database)

@@ -1,0 +1,121 @@
+"""`splitbrain.check`, the public function that judges a history."""
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from splitbrain.checkers.checker import Budget, Checker, budget_of
+from splitbrain.checkers.models import Model
+from splitbrain.checkers.models.catalogue import model_of
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import HistoryError
+from splitbrain.histories.argument_errors import argument_error, as_history
+from splitbrain.histories.history import History
+from splitbrain.histories.value import to_value
+from splitbrain.reports.formatting.clients import names_in_file, renamed
+from splitbrain.reports.formatting.labels import verdict_name
+from splitbrain.support.units import Duration
+
+from .check_history import CheckOptions, CheckResult, check_history
+from .checker_choice import level_named, model_named
+from .stages import EVIDENCE
+
+
+def check(
+    history: History | str | os.PathLike[str] | Sequence[object],
+    model: Model | str | None = None,
+    budget: Budget | Duration | None = None,
+    *,
+    level: str | None = None,
+    initial: object = None,
+) -> Verdict:
+    """Check a history, as `splitbrain check` does.
+
+    The returned verdict has a `grade` and a `reason`. It is truthy only if `grade` is `valid`. Bad arguments raise
+    UsageError, an operation that the model does not know raises HistoryError, and a malformed model step raises
+    ContractError. The model's own exceptions propagate.
+
+    Args:
+        history: A history, a list of records, a file, or a run directory. A run directory is checked with its
+            workload's checkers, and its other recorded violations also count.
+        model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred from the
+            operations, and the verdict is inconclusive if no model fits.
+        budget: Resource limits, or just a time limit such as `"10s"`. The default is 60 s and 2 GB.
+        level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
+        initial: The initial value of every key, such as `0`, or a dictionary with one per key, as with `--initial`.
+    """
+    chosen: Model | Checker | None = None
+    if level is not None:
+        if not isinstance(level, str):
+            raise argument_error("a level is a name such as 'serializable'", level)
+        level = level_named(level)
+    if model is not None:
+        chosen = model_named(model) if isinstance(model, str) else model_of(model)
+    asked = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
+    for checked in check_history(_given(history, asked), asked, budget_of(budget)):
+        if checked.stage.interrupted:
+            raise KeyboardInterrupt
+        if checked.stage.next != EVIDENCE:  # what the history still is can be asked for
+            break
+    return _verdict(checked)
+
+
+def _as_json(initial: object) -> str:
+    try:
+        if isinstance(initial, Mapping):
+            return msgspec.json.encode({str(key): to_value(value) for key, value in initial.items()} or None).decode()
+        return msgspec.json.encode(to_value(initial)).decode()
+    except HistoryError:
+        raise argument_error("initial takes a value, or a dictionary with one per key", initial) from None
+
+
+def _given(history: object, asked: CheckOptions) -> str | History:
+    if isinstance(history, str | os.PathLike):
+        return os.fsdecode(history)
+    if isinstance(history, list | tuple):
+        from splitbrain.histories.dictionaries import are_records, from_records_with  # which few need
+
+        if are_records(history):
+            return from_records_with(history, asked.options)
+    if not isinstance(history, History):
+        raise argument_error("check() takes a splitbrain.History or the path of a file", history, as_history(history))
+    return history
+
+
+@dataclass(frozen=True, repr=False)
+class _Graded(Verdict):
+    """A verdict whose grade says more than its validity: `vacuous` is unknown, and `crashed` is invalid."""
+
+    whole_grade: str = ""
+
+    @property
+    def grade(self) -> str:
+        return self.whole_grade
+
+
+def _verdict(checked: CheckResult) -> Verdict:
+    """The verdicts of all checkers as one verdict, with the grade of the check."""
+    validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
+    reason = renamed(reason, names_in_file(checked.history.labels))
+    if checked.grade == "vacuous" and not all(checked.verdicts):
+        reason = f"there was nothing to check: {reason}"
+    if checked.alternatives:
+        reason += "".join(
+            f"\n  {each.label} → {'ambiguous' if each.next_question else verdict_name(each.grade)}: "
+            f"{each.advice or each.options}"
+            for each in checked.alternatives
+        )
+    verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
+    first = verdicts[0]
+    if len(verdicts) > 1 or (first.validity, first.reason) != (validity, reason):
+        evidence = tuple(each for verdict in verdicts for each in verdict.evidence)
+        first = replace(first, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
+    if checked.grade != validity:
+        first = _Graded(first.checker, validity, reason, first.evidence, first.details, first.judged, checked.grade)
+    return first.of(checked.history)
+
+
+_VALIDITY = {"valid": Validity.VALID, "invalid": Validity.INVALID, "crashed": Validity.INVALID}
+_WORST = (Validity.INVALID, Validity.UNKNOWN, Validity.VALID)

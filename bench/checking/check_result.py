@@ -1,0 +1,138 @@
+"""The result of a check: the verdicts on one history, its grade, and the remarks on it."""
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from splitbrain.checkers.advice.lints import lints
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.field_mapping import COUNT, FieldMapping
+from splitbrain.histories.history import History
+from splitbrain.reports.formatting.labels import verdict_name
+
+from .checker_choice import (
+    CheckerChoice,
+)
+from .grades import UNFINISHED, RuntimeFindings, grade_of, is_cut_short, observed_in
+from .stages import Verdicts
+from .unchecked_responses import NOTHING_JUDGED, accepts_anything, caveats_of, has_only_writes
+
+if TYPE_CHECKING:
+    from splitbrain.reports.model.record import Grade, RunRecord
+
+    from .ambiguous_input import Alternative
+
+
+class CheckResult(Struct, frozen=True, dict=True):
+    """One history, judged by the checkers of `choice`, as far as `stage` says.
+
+    `record` is what was kept of its run, if it is from one.
+    """
+
+    path: str
+    history: History
+    choice: CheckerChoice
+    stage: Verdicts
+    budget: Budget
+    record: "RunRecord | None" = None
+    reading: FieldMapping | None = None
+    is_unfinished: bool = False
+    """Whether it is from a run that has no results: one that was killed, or is still running."""
+    alternatives: "tuple[Alternative, ...]" = ()
+    """The answers to the question on which the verdict depends, if there is one."""
+    agreement: str = ""
+    """The note that all readings of the file give this verdict, if there are several."""
+
+    @cached_property
+    def graded(self) -> "tuple[Grade, str]":
+        """The grade, and the sentence that says why. The terminal, JSON, the page and Python all show this one."""
+        if self.alternatives:
+            return "unknown", self.verdicts[0].reason
+        grade, sentence = grade_of(self.history, self.verdicts, self._observed)
+        if grade == "vacuous" and self.record is None:
+            sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
+        elif self.has_only_writes:
+            grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes completed: record reads too"
+        elif grade == "valid" and accepts_anything(self.choice):
+            sentence += f", but {NOTHING_JUDGED}: the model allows any result"
+        elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.reading)):
+            sentence += f", but {'; '.join(caveats)}"
+        if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
+            sentence += "; the run was interrupted, so this history was cut short"
+        return grade, sentence
+
+    @cached_property
+    def has_only_writes(self) -> bool:
+        """Whether a file passes only because none of its answers could have been wrong."""
+        is_so = self.record is None and has_only_writes(self.history, self.choice, self.reading)
+        return is_so and grade_of(self.history, self.verdicts, self._observed)[0] == "valid"
+
+    @property
+    def _observed(self) -> RuntimeFindings | None:
+        """The findings of the run. They do not count if the user has named a model or a level."""
+        if self._by_model:
+            return None
+        if self.record is None:
+            return UNFINISHED if self.is_unfinished else None
+        return observed_in(self.record, has_other_checkers=self.choice.guessed)
+
+    @property
+    def _by_model(self) -> bool:
+        """Whether the user has named what the history is judged by, whatever it is from."""
+        return not self.choice.from_run and not self.choice.guessed
+
+    @property
+    def grade(self) -> "Grade":
+        return self.graded[0]
+
+    @property
+    def sentence(self) -> str:
+        return self.graded[1]
+
+    @property
+    def verdicts(self) -> Sequence[Verdict]:
+        return self.stage.verdicts
+
+    @property
+    def operations_judged(self) -> int:
+        """How many answered operations were judged, by the checker that judged the most."""
+        return max(verdict.judged or 0 for verdict in self.verdicts)
+
+    @property
+    def began(self) -> int | None:
+        """When its run began, if it is from one that got so far (nanoseconds)."""
+        return None if self.record is None else self.record.started_at
+
+    @cached_property
+    def instead(self) -> str | None:
+        """The name of a model that differs in what nobody recorded, and by which the history is valid."""
+        if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
+            return None
+        if self.verdicts[0].checker != "linearizable" or self.choice.model.is_own:
+            return None
+        if self.reading is not None and self.reading.with_meaning(COUNT):  # no other model would judge them
+            return None
+        from splitbrain.checkers.advice.alternative_model import valid_instead
+
+        return valid_instead(self.history, self.choice.model, self.verdicts[0], self.budget)
+
+    @cached_property
+    def warnings(self) -> tuple[str, ...]:
+        """The remarks on how the history was read, followed by the signs of a bad recording."""
+        asked = {*map(str, self.reading.questions)} if self.reading else ()
+        return (*(each for each in self.history.warnings if each not in asked), *self.notes, *self.lints)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The checkers' assumptions, and the grade of the run if only its history was judged."""
+        if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
+            return self.choice.notes
+        return (*self.choice.notes, f"the run was {verdict_name(self.record.grade)}: {self.record.sentence}")
+
+    @cached_property
+    def lints(self) -> tuple[str, ...]:
+        """Signs that the history was recorded wrongly."""
+        return lints(self.history)

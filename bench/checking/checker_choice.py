@@ -1,0 +1,264 @@
+"""Finds the checkers for a recorded history: those the user names, those of its workload, or a guessed model."""
+
+import os
+from collections.abc import Sequence, Set
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.checkers import transactions
+from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.consistency import levels as consistency_levels
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import Model
+from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
+from splitbrain.checkers.models.operation_names import functions
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.histories.field_mapping import FieldMapping
+from splitbrain.histories.history import History
+from splitbrain.histories.jepsen_store import WORKLOADS as MAELSTROM
+from splitbrain.histories.jepsen_store import Store
+
+from ..storage.file_names import HISTORY, TEST
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from ..definition.workload import Workload
+
+_OF_MAELSTROM: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
+    "counter": "pn-counter",
+    "maelstrom_kafka": "kafka",
+}
+"""For each of our workloads that Maelstrom has too, its name there."""
+
+
+class CheckerChoice(Struct, frozen=True):
+    """The checkers of a history, which is in the words of the `model` if there is one.
+
+    `notes` say what was taken for granted. `guessed`: nobody said what the history is. `from_run`: the checkers are
+    those of a workload. `requested`: that workload requested the operations, so a malformed answer is the system's
+    fault.
+    """
+
+    history: History
+    checkers: tuple[Checker, ...]
+    model: Model | None = None
+    notes: tuple[str, ...] = ()
+    guessed: bool = False
+    from_run: bool = False
+    requested: bool = False
+
+
+def checkers_for(
+    history: History, chosen: Model | Checker | None, engine: str | None = None, reading: FieldMapping | None = None
+) -> CheckerChoice:
+    """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
+    guessed = chosen is None
+    if chosen is None and engine is None and transactions.are_transactions(history):
+        chosen = transactions.isolation()
+    if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
+        chosen = named("watch")
+    if chosen is None:
+        from splitbrain.checkers.models.model_inference import recorded  # which loads all models
+
+        chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, reading)
+    if not isinstance(chosen, Model):
+        return CheckerChoice(history, (chosen,), guessed=guessed)
+    adapted = chosen.adapt(chosen, history)
+    return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+
+
+def model_named(name: str) -> Model | Checker:
+    """A bundled model or checker, or the user's model at `module:NAME` or `file.py:NAME`. Raises UsageError."""
+    kind, _, attribute = name.partition(":")
+    if not attribute.isidentifier() or attribute in ("null", "true", "false"):
+        return named(name)
+    if kind in (*NAMES, *ALIASES):
+        try:
+            return named(name)
+        except UsageError:
+            if not os.path.isfile(f"{kind}.py"):  # the user's module may be called `bank` too
+                raise
+    from ..definition.catalogue import load
+
+    return load(name, {}, "model", Model)
+
+
+def level_named(name: str) -> str:
+    """The usual name of a level of isolation or of consistency. Raises UsageError if there is none."""
+    found = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
+    found = consistency_levels.ALIASES.get(found, found)
+    if found in consistency_levels.MEANINGS:
+        return found
+    try:
+        return transactions.level_named(name)
+    except UsageError as error:
+        others = f"; the levels for single reads and writes are {', '.join(consistency_levels.MEANINGS)}"
+        raise UsageError(f"{error}{others if str(error).startswith('unknown') else ''}") from None
+
+
+def checkers_at_level(
+    history: History, level: str, chosen: Model | Checker | None, engine: str | None, reading: FieldMapping | None
+) -> CheckerChoice:
+    """The checker of a level for transactions. Single operations get their model first, and then `at_level`.
+
+    Raises UsageError if the level is for the other kind of operations, and NoModelError.
+    """
+    is_of_transactions = level in transactions.EVERY
+    if chosen is None and is_of_transactions:
+        if (
+            level not in consistency_levels.MEANINGS
+            or "txn" in functions(history)
+            or transactions.are_transactions(history)
+        ):
+            return checkers_for(history, transactions.isolation(level))
+    elif level not in consistency_levels.MEANINGS:
+        raise UsageError(f"the level {level} is for transactions, which need no model: pass a level or a model")
+    by = checkers_for(history, chosen, engine, reading)
+    if by.model is None:
+        what = (
+            "transactions have their own levels (`splitbrain list levels`)"
+            if chosen is None
+            else "name a model, not a checker"
+        )
+        raise UsageError(f"the level {level} is for single reads and writes: {what}")
+    return by
+
+
+def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
+    """The choice with the checker of a level of consistency in place of that of linearizability."""
+    model = model_in(by.checkers[0])
+    if model is None or level == consistency_levels.LINEARIZABLE:
+        return by
+    from splitbrain.checkers.consistency.checker import consistency
+
+    return replace(by, checkers=(consistency(model, level),))
+
+
+def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
+    """The workload of Maelstrom that judges a file: the chosen one, else that of its store or of its operations."""
+    named = store.workload
+    if chosen is not None:
+        from ..definition.catalogue import workload
+
+        named = _OF_MAELSTROM.get(chosen.name)
+        if named is None or chosen is not workload(chosen.name):
+            return None
+    if named in (None, "kafka") and _is_kafka(history):
+        return "kafka"
+    if named == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
+        return None  # the operations are in our own words
+    if named is None and store.consistency_models and transactions.are_transactions(history):
+        return "txn-list-append"
+    return named or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
+
+
+def _is_kafka(history: History) -> bool:
+    if functions(history).isdisjoint(("send", "poll", "txn")) or transactions.are_transactions(history):
+        return False
+    from splitbrain.histories.formats.jepsen.kafka_steps import are_kafka_steps
+
+    return are_kafka_steps(history.columns)
+
+
+def with_first_values(by: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
+    """The same checkers, for objects that hold `history.initial` at first. Raises UsageError if they cannot."""
+    from splitbrain.checkers.initial_values import checker_with
+    from splitbrain.checkers.models.initial_values import model_with
+
+    if by.model is not None:
+        model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model
+        again = checkers_for(history, model_with(model, history), engine)
+        return replace(by, history=again.history, model=again.model, checkers=(*again.checkers, *by.checkers[1:]))
+    checkers: list[Checker] = []
+    for checker in by.checkers:
+        if own := model_in(checker):
+            again = checkers_for(by.history, model_with(own, history), engine)
+            by, checkers = replace(by, history=again.history), [*checkers, *again.checkers]
+        else:
+            checkers.append(checker_with(checker, by.history))
+    return replace(by, checkers=tuple(checkers))
+
+
+def with_counts(
+    by: CheckerChoice, history: History, counting: Set[str], level: str | None, engine: str | None
+) -> CheckerChoice:
+    """The same model, in which these operations answer counts. Raises UsageError for a level that cannot judge them."""
+    if not counting or by.model is None:
+        return by
+    if level not in (None, consistency_levels.LINEARIZABLE):
+        raise UsageError(f"counts are not checked at the level {level}: use <all>=ok instead of <all>=count")
+    from splitbrain.checkers.models.counts import adapted_to_counts
+
+    adapted = adapted_to_counts(by.model, history, counting)
+    return replace(by, history=adapted.history, checkers=(linearizable(adapted.model, engine), *by.checkers[1:]))
+
+
+def checkers_of_workload(
+    history: History, workload: "Workload", engine: str | None, run: "Path | None"
+) -> CheckerChoice:
+    """The checkers of a workload, for the history of a file or of a `run`."""
+    checkers = tuple(_with_engine(each, engine) for each in workload.checkers)
+    return CheckerChoice(history, checkers, from_run=True, requested=run is not None and _is_of(run, workload))
+
+
+def _is_of(run: "Path", chosen: "Workload") -> bool:
+    """Whether the run had this workload. Those of users are not imported, so any of them counts as the same."""
+    from ..definition.catalogue import WORKLOADS, without_loading
+    from ..storage.run_directory import read_recorded
+
+    try:
+        with without_loading():
+            name = read_recorded(run).test.workload
+    except RunDirectoryError:
+        return False
+    return chosen.name == name or {chosen.name, name}.isdisjoint(WORKLOADS)
+
+
+def _with_engine(checker: Checker, engine: str | None) -> Checker:
+    model = model_in(checker)
+    return linearizable(model, engine) if engine is not None and model is not None else checker
+
+
+def run_of(file: str) -> "Path | None":
+    """The run directory that the file is the history of, if it is that of a run."""
+    folder, name = os.path.split(file)
+    if name != HISTORY or not os.path.isfile(os.path.join(folder, TEST)):
+        return None
+    from pathlib import Path
+
+    return Path(folder)
+
+
+def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
+    """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
+    from ..definition.catalogue import WORKLOADS, bundled, system, without_loading, workload
+    from ..storage.run_directory import read_checkers, read_recorded
+
+    try:
+        with without_loading():
+            test = read_recorded(run).test
+    except RunDirectoryError as error:
+        return _guessed(history, engine, str(error))
+    name = test.workload
+    if name in WORKLOADS:
+        # A user's system is not imported, but the checker of an isolation level has the name of that level.
+        levels = [each for each in read_checkers(run) if each in workload(name).weaker]
+        if not levels and workload(name).weaker and bundled(test.system):
+            levels = [system(test.system).level(dict(test.options))]
+        return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
+    return _guessed(
+        history, engine, f"this run's workload {name} is not loaded automatically; pass --workload {name} to use it"
+    )
+
+
+def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
+    found = checkers_for(history, None, engine)
+    return replace(found, notes=(why, *found.notes))
+
+
+def assumed(checkers: Sequence[Checker]) -> tuple[str, ...]:
+    """What the models of the checkers take for granted."""
+    return tuple(model.assumes for model in map(model_in, checkers) if model and model.assumes)

@@ -1,0 +1,146 @@
+"""Makes the grade of a history or a run, and finds the weaker guarantees of a history that is not linearizable."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+
+from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.stats import vacuous
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+
+if TYPE_CHECKING:
+    from splitbrain.checkers.consistency.grading import Graded
+    from splitbrain.reports.model.record import Crash, Finding, Grade, Liveness, RunRecord
+
+CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
+
+
+class RuntimeFindings(Struct, frozen=True):
+    """The findings of a run that its history does not show.
+
+    `objection` is the grade, with its reason, that the run has even if every answer was right: `inert` if no fault had
+    an effect, for example. `of_world` is such an objection of the world, whose faults may have gone wrong, and comes
+    before the reasons of a vacuous history. `interrupted` says what ended the run before it could be judged.
+    """
+
+    findings: "Sequence[Finding]" = ()
+    liveness: "Liveness | None" = None
+    crashes: "Sequence[Crash]" = ()
+    objection: "tuple[Grade, str] | None" = None
+    of_world: "tuple[Grade, str] | None" = None
+    interrupted: str = ""
+    is_overloaded: bool = False
+
+
+UNFINISHED: Final = RuntimeFindings(
+    objection=("interrupted", "no violation in the recorded history, but the run saved no results")
+)
+"""A run that was killed, is still running, or found no room for its results."""
+
+
+def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings | None = None) -> "tuple[Grade, str]":
+    """The grade, and the sentence that says why. Every grade is made here; all other code only shows it.
+
+    A failure comes first, then a verdict that is not known, then the reason why the history or the run proves nothing.
+    """
+    if run is None:
+        return grade_history(history, verdicts)
+    broken = _grade_broken(verdicts, run)
+    if broken is not None:
+        return broken[0], "; ".join(filter(None, (broken[1], run.interrupted)))
+    if run.interrupted:
+        return "unknown" if run.is_overloaded else "interrupted", run.interrupted
+    grade, sentence = grade_history(history, verdicts)
+    if run.of_world is not None and grade != "unknown":
+        return run.of_world
+    if run.objection is None:
+        return grade, sentence
+    is_overruled = grade == "valid" or run.objection[0] in ("invalid", "interrupted")
+    return run.objection if is_overruled else (grade, sentence)
+
+
+def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> RuntimeFindings:
+    """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
+    objection = record.objection
+    if is_cut_short(record):
+        objection = "interrupted", f"no violation before the run was cut short ({record.sentence})"
+    elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
+        objection = record.grade, record.sentence
+    elif has_other_checkers and record.grade in ("invalid", "unknown"):
+        objection = record.grade, f"according to the run's own checkers: {record.sentence}"
+    return RuntimeFindings(record.findings, record.liveness, record.crashes, objection)
+
+
+def is_cut_short(record: "RunRecord") -> bool:
+    """Whether the run itself was interrupted, and not only the check of its history."""
+    return record.grade == "interrupted" and "unchecked" not in record.doubts
+
+
+def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
+    """The grade of a history from anywhere, and the sentence that says why."""
+    if wrong := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
+        return "invalid", "; ".join(wrong)
+    empty = vacuous(history)
+    undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
+    if undecided and (empty is None or any(verdict.judged != 0 for verdict in undecided)):
+        return "unknown", "; ".join(verdict.reason for verdict in undecided)
+    if empty is not None:
+        return "vacuous", empty
+    return "valid", "; ".join(verdict.reason for verdict in verdicts)
+
+
+def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[Grade, str] | None":
+    """The grade of a run in which something was wrong, and the sentence that says what; None if nothing was.
+
+    Its checkers judge the history, which tells of none of the others: they were seen while the run went on.
+    """
+    crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
+    broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
+    broken += [f"{each.title}{'' if each.is_check else f' at {each.node}'}: {each.sentence}" for each in run.findings]
+    if run.liveness is not None and run.liveness.promised and not run.liveness.met:
+        broken.append(f"no recovery after the faults: {run.liveness.sentence}")
+    if not broken:
+        return None
+    more = len(broken) - 1
+    others = f" (and {more} more violation{'s' if more > 1 else ''})" if more else ""
+    return ("crashed" if crashed else "invalid"), broken[0] + others
+
+
+def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
+    """Which weaker guarantees a history that is not linearizable still meets.
+
+    None if the verdict is not invalid, or if there are operations that the model does not know.
+    """
+    if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
+        return None  # The checker looked at a part of the history.
+    from splitbrain.checkers.consistency import grading
+
+    return grading.grade(history, model, budget, grading.suspects(verdict))
+
+
+def grade_verdicts(
+    history: History, checkers: Sequence[Checker], verdicts: Sequence[Verdict], budget: Budget
+) -> "Graded | None":
+    """Which weaker guarantees a history still meets, by the first of the verdicts that says it is not linearizable.
+
+    Each verdict is by the checker in the same place. None if no verdict says so.
+    """
+    for checker, verdict in zip(checkers, verdicts, strict=True):
+        model = model_in(checker)
+        if verdict.checker == "linearizable" and model is not None:
+            graded = grade_invalid(history, model, verdict, budget)
+            if graded is not None:
+                return graded
+    return None
+
+
+def beyond(graded: "Graded | None") -> tuple[str, ...]:
+    """The grade as lines for people; none if there is no grade."""
+    if graded is None:
+        return ()
+    from splitbrain.checkers.consistency import grading
+
+    return grading.lines(graded)

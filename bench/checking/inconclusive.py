@@ -1,0 +1,250 @@
+"""The objections to a run whose checkers found nothing: the reasons why it is `vacuous` or `inert`, and no pass."""
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from itertools import takewhile
+from typing import Final, NamedTuple
+
+from splitbrain.checkers.stats import ENOUGH
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.display import format_fault_detail
+from splitbrain.nemesis.effects import inert
+from splitbrain.nemesis.fault import Effect, Fault, Trigger
+from splitbrain.reports.formatting.text import duration, pluralize
+from splitbrain.reports.metrics.fault_phase import PARTS, served
+from splitbrain.reports.model.record import Grade
+from splitbrain.systems.database import READS
+
+from .fault_coverage import is_any_tested
+from .run_metrics import RunMetrics, span_of
+from .unread_keys import requires_final_reads, unread_keys
+from .unserved_majority import unserved_majority
+from .writes import acknowledged_writes
+
+TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
+"""Advice for a single run, which is left out where many seeds are run."""
+UNTESTED: Final = (
+    "no fault was tested ({families}): no operation succeeded while a fault was active, and no value written before a "
+    "fault was read after it" + TRY_OTHER_SEEDS
+)
+NO_SPLIT_BRAIN: Final = (
+    "no operation succeeded during a fault ({families}), so the partitions could not show a split brain"
+    + TRY_OTHER_SEEDS
+)
+NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
+SOME_WORK: Final = 5
+"""So many operations must succeed before the heal of an application, if most others do not."""
+
+NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
+"""A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
+
+
+class InconclusiveReason(NamedTuple):
+    """Why a run is inconclusive. `code` is stored as `RunRecord.reason_code`, so do not reword it."""
+
+    grade: Grade
+    code: str
+    sentence: str
+
+    @property
+    def graded(self) -> tuple[Grade, str]:
+        return self.grade, self.sentence
+
+
+def objection_to(run: RunMetrics) -> InconclusiveReason | None:
+    """The first objection that holds; None if the run proves something."""
+    objection = _first_objection(run)
+    if objection is not None and objection.grade == "vacuous" and (outage := unserved_majority(run)):
+        # The system is why so little succeeded, and a longer test would not help.
+        return InconclusiveReason("vacuous", "majority-unavailable", outage.sentence)
+    return objection
+
+
+def _first_objection(run: RunMetrics) -> InconclusiveReason | None:
+    played = run.played
+    healed_at = played.summary.healed_at
+    is_application = run.system.fault_model.application
+    must_serve_until = None if is_application else healed_at
+    if of_faults := objection_to_faults(played.history, played.faults, played.effects, must_serve_until):
+        return of_faults
+    if healed_at is None or run.is_chosen:
+        return None
+    if not played.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
+        return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
+    objections = TO_APPLICATIONS if is_application else OBJECTIONS
+    return next(
+        (InconclusiveReason(grade, code, sentence) for grade, code, find in objections if (sentence := find(run))), None
+    )
+
+
+def objection_to_faults(
+    history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
+) -> InconclusiveReason | None:
+    """The objection to a run whose faults had no effect, or left clients hardly served; None for any other run.
+
+    `healed_at` is when all faults were over (nanoseconds). This holds for chosen operations too.
+    """
+    if inert(plan, effects):
+        planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
+        reason = next((f": {format_fault_detail(effect.downgraded)}" for effect in effects if effect.downgraded), "")
+        reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
+        return InconclusiveReason(
+            "inert", "no-fault-effect", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
+        )
+    under_faults = served(history, effects, healed_at)
+    if under_faults is None or not under_faults.hardly:
+        return None
+    sentence = (
+        f"too few operations succeeded under faults ({sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,}, "
+        f"in {under_faults.parts} of {PARTS} time slices)"
+    )
+    return InconclusiveReason("vacuous", "few-successes-under-faults", sentence)
+
+
+def _waits_for_point(fault: Fault) -> bool:
+    return isinstance(fault.at, Trigger) and fault.at.moment == "point"
+
+
+def _site_is_gone(fault: Fault) -> str:
+    assert isinstance(fault.at, Trigger)
+    return (
+        f": no server reached the point {fault.at.type!r}; if a fix has removed this step, "
+        "remove this test and search again with --until-failure"
+    )
+
+
+def no_write(run: RunMetrics) -> str:
+    """No write was acknowledged in the whole run."""
+    if run.tested.writes != 0 or run.writes:
+        return ""
+    return "no write was acknowledged: check that the system accepts writes, with --faults none"
+
+
+def no_write_before_recovery(run: RunMetrics) -> str:
+    """No write was acknowledged before the heal, so no fault could have lost one."""
+    if run.tested.writes != 0:
+        return ""
+    before_heal = [each for each in run.operations if each.invoked < run.end]
+    asked, advice = pluralize(len(before_heal), "operation"), "give the run more --time"
+    if before_heal and all(each.outcome == "fail" for each in before_heal):
+        advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
+    since = ", not counting the warm-up" if run.played.summary.warmed_at else ""
+    return f"no write was acknowledged before the faults ended ({asked} until then{since}): {advice}"
+
+
+def few_successes(run: RunMetrics) -> str:
+    """Less than a tenth of the operations succeeded before the heal."""
+    before = [each for each in run.operations if each.invoked < run.end]
+    succeeded = sum(each.outcome == "ok" for each in before)
+    if len(before) < ENOUGH or 10 * succeeded >= len(before):
+        return ""
+    advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the server logs"
+    return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
+
+
+def little_work(run: RunMetrics) -> str:
+    """`few_successes` for an application. A long outage may refuse most operations, but some work must be at stake."""
+    succeeded = sum(each.outcome == "ok" and each.invoked < run.end for each in run.operations)
+    return few_successes(run) if succeeded < SOME_WORK or not run.effective else ""
+
+
+def stopped_serving(run: RunMetrics) -> str:
+    """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
+    before = [each for each in run.operations if each.invoked < run.end]
+    last = run.operations[len(before) :] or (() if run.effective else before[-ENOUGH:])
+    if not last or any(each.outcome == "ok" for each in last):
+        return ""
+    unanswered = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
+    advice = "see the server logs"
+    if run.effective:
+        advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
+    return f"the system stopped serving, and none of the last {pluralize(unanswered, 'operation')} succeeded: {advice}"
+
+
+def stopped_serving_one_kind(run: RunMetrics) -> str:
+    """The system has stopped serving one kind of operation, or one key.
+
+    The other operations would hide it: a store whose disk is full answers reads for ever.
+    """
+    unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
+    for each in run.operations:
+        is_served = each.outcome == "ok" or (each.outcome == "fail" and each.f not in NEVER_REFUSED)
+        for group in {(each.f, ""), (each.f, "" if each.key is None else f" on key {each.key}")}:
+            if is_served:
+                unserved.pop(group, None)
+            else:
+                unserved[group].append(each)
+    for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
+        if len(last) >= ENOUGH and (not run.effective or last[-1].invoked >= run.end):
+            return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
+    return ""
+
+
+def no_final_read(run: RunMetrics) -> str:
+    """A written key was not read after the faults, although the system promises to recover."""
+    return unread_keys(run) if requires_final_reads(run) else ""
+
+
+def no_operation_under_faults(run: RunMetrics) -> str:
+    """All faults fell between the operations."""
+    if not run.effective or any(map(run.active.meets, run.operations)):
+        return ""
+    faults = f"{pluralize(len(run.effective), 'fault')} in {duration(run.active.length)}"
+    advice = "let faults last longer, or let clients send more operations (--rate)"
+    return f"no operation ran while a fault was active ({faults}): {advice}"
+
+
+def no_fault_tested(run: RunMetrics) -> str:
+    """See fault_coverage.py. The writes of the warm-up count, because a later read shows that they have survived."""
+    if not run.effective:
+        return ""
+    spans = [span_of(each, run.end) for each in run.effective]
+    # Service after the heal does not make up for faults under which clients were turned away.
+    if not run.active.turns_away(run.operations):
+        spans += [
+            (each.started or 0, each.stopped) for each in run.after_heal if each.count and each.stopped is not None
+        ]
+    operations = run.played.history.operations
+    succeeded = [each for each in operations if each.outcome == "ok"]
+    starts = [start for start, _ in spans] if run.system.fault_model.application else []
+    if any(each.invoked < start < (each.completed or 0) for start in starts for each in succeeded):
+        return ""  # One operation of an application may be a whole test.
+    if succeeded and any(each.fault.in_first_start for each in run.played.summary.units):
+        return ""
+    if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
+        return ""
+    return UNTESTED.format(families=run.tested.families)
+
+
+def no_chance_of_split_brain(run: RunMetrics) -> str:
+    """Several servers were partitioned, and turned all clients away meanwhile."""
+    could_split = "partition" in run.tested.episodes and run.test.servers > 1
+    has_served = run.tested.succeeded_during_faults or run.tested.succeeded_after_crashes
+    if could_split and not has_served and run.active.turns_away(run.operations):
+        return NO_SPLIT_BRAIN.format(families=run.tested.families)
+    return ""
+
+
+OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
+    ("vacuous", "no-write", no_write),
+    ("vacuous", "no-write-before-recovery", no_write_before_recovery),
+    ("vacuous", "few-successes", few_successes),
+    ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "unread-keys", no_final_read),
+    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("inert", "no-operation-under-faults", no_operation_under_faults),
+    ("vacuous", "no-fault-tested", no_fault_tested),
+    ("vacuous", "no-partition-tested", no_chance_of_split_brain),
+)
+"""Each function returns its sentence, or "" if it does not hold. The first one that holds decides."""
+TO_APPLICATIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
+    ("vacuous", "no-write", no_write),
+    ("vacuous", "no-write-before-recovery", no_write_before_recovery),
+    ("vacuous", "few-successes", little_work),
+    ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "unread-keys", no_final_read),
+    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("vacuous", "no-fault-tested", no_fault_tested),
+)
+"""An application need not serve while its only database is away. Its runs test whether it recovers."""

@@ -1,0 +1,135 @@
+"""Chooses the checkers for a history that Maelstrom or Jepsen recorded, and puts it in the words of these checkers."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.checkers import transactions
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.data_types.convergence import converged_counter, converged_set
+from splitbrain.checkers.data_types.sets import set_full
+from splitbrain.checkers.data_types.unique_ids import unique_ids
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import NoModelError
+from splitbrain.checkers.models.catalogue import by_name
+from splitbrain.checkers.models.operation_names import map_operations, renamed
+from splitbrain.checkers.models.values import all_canonical
+from splitbrain.checkers.signatures import Signatures
+from splitbrain.checkers.streams.kafka import kafka
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.jepsen_store import Store
+from splitbrain.histories.operation import Operation
+
+from .checker_choice import CheckerChoice
+
+_LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
+"""Our names for Elle's. Its repeatable read differs from serializable only by predicates, which Maelstrom lacks."""
+
+
+def checkers_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
+    """The checkers of one of Maelstrom's workloads. Raises NoModelError for a consistency model that is not judged."""
+    by = _of_workload(history, workload, store, engine)
+    return replace(by, checkers=(*by.checkers, _Availability(store.availability))) if store.availability else by
+
+
+def _of_workload(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
+    match workload:
+        case "echo":
+            from ..workloads.ping import Echo  # which loads the bench
+
+            return CheckerChoice(map_operations(history, _as_ping), (Echo(),))
+        case "unique-ids":
+            return CheckerChoice(history, (unique_ids,))
+        case "broadcast" | "g-set":
+            return _of_set(_with_final_reads(renamed(history, {"broadcast": "add"}), store))
+        case "g-counter" | "pn-counter":
+            return CheckerChoice(_with_final_reads(history, store), (converged_counter,))
+        case "kafka":
+            return CheckerChoice(history, (kafka,))
+        case "lin-kv":
+            model = by_name("cas-register")
+            adapted = model.adapt(model, history)
+            return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), model, adapted.notes)
+    if not store.consistency_models:
+        note = "no jepsen.log or test.jepsen names the consistency model; choose another one with --level"
+        return CheckerChoice(history, (transactions.isolation(),), notes=(note,))
+    return CheckerChoice(history, tuple(map(_isolation, store.consistency_models)))
+
+
+def _of_set(history: History) -> CheckerChoice:
+    """Maelstrom takes the answer of a read as a set. An unanswered add must stay once a read has found it."""
+    once = map_operations(history, _without_repeats)
+    repeating = [each.index for each, own in zip(history, once, strict=True) if own is not each]
+    notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
+    is_open = ("add", "info") in history.counts
+    return CheckerChoice(once, (converged_set, set_full()) if is_open else (converged_set,), notes=tuple(notes))
+
+
+def _without_repeats(operation: Operation) -> Operation:
+    found = operation.output if operation.f == "read" and isinstance(operation.output, tuple) else ()
+    elements = dict(zip(all_canonical(found), found, strict=True))
+    return operation if len(elements) == len(found) else replace(operation, output=tuple(elements.values()))
+
+
+def _isolation(model: str) -> Checker:
+    try:
+        return transactions.isolation(_LEVELS.get(model, model))
+    except UsageError:
+        advice = "choose a level with --level (`splitbrain list levels` lists them)"
+        raise NoModelError(
+            f"the test requires the consistency model {model}, which is not supported: {advice}"
+        ) from None
+
+
+def _as_ping(operation: Operation) -> Operation:
+    """Maelstrom records the whole body of the reply, which has the text in its field `echo`."""
+    if operation.f != "echo":
+        return operation
+    body = operation.output if isinstance(operation.output, tuple) else ()
+    echoes = (field[1] for field in body if isinstance(field, tuple) and len(field) == 2 and field[0] == "echo")
+    return replace(operation, f="ping", output=next(echoes, operation.output))
+
+
+def _with_final_reads(history: History, store: Store) -> History:
+    """The history in which each final read names its process, as those of a run name their server."""
+    if store.is_cut_short or any(each.f == "read" and each.input is not None for each in history):
+        return history
+    finals = history.operations[-store.final :] if store.final else _last_reads(history.operations)
+    reads = {each.index for each in finals if each.f == "read"}
+    return map_operations(
+        history, lambda each: replace(each, input=f"process {each.process}") if each.index in reads else each
+    )
+
+
+def _last_reads(operations: Sequence[Operation]) -> Sequence[Operation]:
+    """The final reads of a history without marks. Maelstrom ends a test with one read by each process."""
+    found: dict[int, Operation] = {}
+    for operation in reversed(operations):
+        if operation.f != "read" or operation.process in found:
+            break
+        found[operation.process] = operation
+    reads = [*found.values()]
+    while reads and reads[-1].outcome == "info":  # its process may have ended before the final reads
+        reads.pop()
+    return reads
+
+
+class _Availability(Struct, frozen=True):
+    """Checks that a share of all operations was ok, as Maelstrom's option `--availability` asks."""
+
+    share: float
+    name: str = "availability"
+
+    def signatures(self, history: History) -> Signatures:
+        return {}
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        ok = sum(count for (_, outcome), count in history.counts.items() if outcome == "ok")
+        reason = f"{ok:,} of {len(history):,} operations succeeded"
+        if ok / len(history) >= self.share:
+            return Verdict(self.name, Validity.VALID, reason, judged=ok)
+        return Verdict(self.name, Validity.INVALID, f"{reason}, but the test requires {self.share:.2%}", judged=ok)

@@ -1,0 +1,60 @@
+"""Checks several files as one history, and asks if the verdict depends on whether they are one."""
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.multi_file import joined, likely_parts
+from splitbrain.histories.time_limit import OutOfTimeError, time_limit
+
+from .ambiguous_input import Alternative
+from .check_history import CheckOptions, CheckResult, check_history, undecided
+
+_QUESTION = "It depends on whether these files are one history (different clients, common keys):"
+
+
+def name_of(paths: Sequence[str]) -> str:
+    """The name of the joined history."""
+    return " + ".join(paths) if len(paths) <= 2 else f"{paths[0]} + {len(paths) - 1} more files"
+
+
+def groups_among(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> list[list[str]]:
+    """The groups of files that look like parts of one history. Each file may take the time of its own check."""
+    try:
+        with time_limit(budget.seconds and budget.seconds * len(paths)):
+            return [*likely_parts(paths, asked.format, asked.options)]
+    except (OutOfTimeError, MemoryError):  # Then the check of some file ends in the same way, and does not pass.
+        return []
+
+
+def judge_joined(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
+    """The results for the joined files, as `judge` gives them."""
+    try:
+        with time_limit(budget.seconds):
+            history = joined(name_of(paths), paths, asked.format, asked.options)
+    except OutOfTimeError:
+        why = "timed out while reading the files: increase --time"
+        yield undecided(History(), asked, budget, name_of(paths), why)
+    else:
+        yield from check_history(history, asked, budget, name_of(paths))
+
+
+def question_about(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> CheckResult | None:
+    """An unknown result with both verdicts, unless the files have the same verdict together and apart."""
+    together = _grade(judge_joined(paths, asked, budget))
+    grades = [_grade(check_history(path, asked, budget)) for path in paths]
+    apart = min(grades, key=lambda grade: (grade != "invalid", grade == "valid"))
+    if together == apart:
+        return None
+    choices = Alternative("one history", together, "--join"), Alternative("separate histories", apart, "--no-join")
+    return replace(undecided(History(), asked, budget, name_of(paths), _QUESTION), alternatives=choices)
+
+
+def _grade(results: Iterator[CheckResult]) -> str:
+    try:
+        return next(results).grade
+    except (HistoryError, UsageError):  # The command that is printed for this choice shows the error.
+        return "unknown"

@@ -1,0 +1,101 @@
+"""Counts the changes of the leader in a run, and finds the faults that took a leader away."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Final
+
+from splitbrain.nemesis.family import STOPS
+from splitbrain.nemesis.fault import Effect, Unit
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.reports.model.server_record import RoleSpan
+
+CUTS: Final = ("partition", "links.hold")
+
+
+class Leaders:
+    """The leaders of a run, by the roles that servers reported. Each group of several servers has its own leader.
+
+    A group is *sharded* if several of its servers are primaries from their start until the `first_fault`, as in a Redis
+    cluster. They do not succeed each other, so only the promotion of a replica is a failover there.
+    """
+
+    def __init__(self, roles: Sequence[RoleSpan], groups: Mapping[str, str], first_fault: int = 0) -> None:
+        self._peers = {name: {peer for peer in groups if groups[peer] == groups[name]} - {name} for name in groups}
+        self._first_fault = first_fault
+        self._terms: dict[str, list[RoleSpan]] = {}
+        """For each group, the spans in which its successive leaders led."""
+        leaderless = {group for group in groups.values() if _all_are_primaries(group, roles, groups)}
+        sharded = _groups_with_several_primaries(roles, groups, first_fault) - leaderless
+        roles = sorted(roles, key=lambda span: span.start)
+        self._sharded_roles = [span for span in roles if groups.get(span.server) in sharded]
+        has_followers = any(span.role not in PRIMARY_ROLES for span in roles)
+        before: dict[str, str] = {}
+        for span in roles:
+            # A server that is alone has no successor, and a group of nothing but primaries has no leader.
+            peers = self._peers.get(span.server)
+            if span.role in PRIMARY_ROLES and peers and groups[span.server] not in leaderless | sharded:
+                terms = self._terms.setdefault(groups[span.server], [])
+                # A leader that comes back from a pause or a kill may not know yet that it was replaced.
+                is_stale = before.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start
+                # If followers report no role, it may have been one meanwhile. Then it outlasts the other leader.
+                if not is_stale or (not has_followers and span.end > terms[-1].end):
+                    terms.append(span)
+            before[span.server] = span.role
+
+    @property
+    def failovers(self) -> int | None:
+        """How often the lead went to another server. None if there was no leader."""
+        changes = (one.server != other.server for terms in self._terms.values() for one, other in pairwise(terms))
+        return sum(changes) + self._promotions() if self._terms or self._sharded_roles else None
+
+    def at(self, time: int) -> Sequence[str]:
+        """The latest leader of each group at this time, and all primaries of a sharded group."""
+        begun = ([term.server for term in terms if term.start <= time] for terms in self._terms.values())
+        latest_roles = {span.server: span.role for span in self._sharded_roles if span.start <= time}
+        primaries = [server for server, role in latest_roles.items() if role in PRIMARY_ROLES]
+        return [servers[-1] for servers in begun if servers] + primaries
+
+    def taken_away(self, unit: Unit, effect: Effect) -> bool:
+        """Whether a fault stopped a leader, or left it without a majority of its group."""
+        if effect.started is None or not effect.count:
+            return False
+        leaders = self.at(effect.started)
+        if effect.family in STOPS:
+            return any(leader in effect.targets for leader in leaders)
+        return effect.family in CUTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
+
+    def _promotions(self) -> int:
+        count = 0
+        latest_roles: dict[str, str] = {}
+        for span in self._sharded_roles:
+            previous = latest_roles.get(span.server)
+            is_initial = previous is None and span.start <= self._first_fault
+            count += span.role in PRIMARY_ROLES and previous not in PRIMARY_ROLES and not is_initial
+            latest_roles[span.server] = span.role
+        return count
+
+    def _is_cut_off(self, leader: str, cut: set[tuple[str, str]]) -> bool:
+        peers = self._peers[leader]
+        reached = sum((leader, peer) not in cut for peer in peers)
+        return 2 * (reached + 1) <= len(peers) + 1
+
+
+def _groups_with_several_primaries(roles: Sequence[RoleSpan], groups: Mapping[str, str], time: int) -> set[str]:
+    """The groups with several primaries at this time that have never reported another role."""
+    earlier = [span for span in roles if span.start <= time and span.server in groups]
+    replicas = {span.server for span in earlier if span.role not in PRIMARY_ROLES}
+    primaries = {span.server for span in earlier if span.end >= time} - replicas
+    return {group for group, count in Counter(groups[name] for name in primaries).items() if count > 1}
+
+
+def _all_are_primaries(group: str, roles: Sequence[RoleSpan], groups: Mapping[str, str]) -> bool:
+    """Whether all servers of a group were primaries at once from their start, and never anything else.
+
+    That each has led at some time is not enough, because followers need not report a role.
+    """
+    spans = sorted((span for span in roles if groups.get(span.server) == group), key=lambda span: span.start)
+    first = {span.server: span for span in reversed(spans)}
+    if len(first) < sum(its == group for its in groups.values()) or any(s.role not in PRIMARY_ROLES for s in spans):
+        return False
+    return max(span.start for span in first.values()) < min(span.end for span in first.values())

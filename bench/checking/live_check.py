@@ -1,0 +1,79 @@
+"""Checks a run while it goes on, so that it can end at the first violation."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from splitbrain.checkers.checker import Budget, Checker, StreamedChecker
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import SplitbrainError, UsageError
+from splitbrain.histories.event import Event
+from splitbrain.histories.history import History
+from splitbrain.reports.formatting.text import format_value
+
+from ..runtimes.actions import InvariantBroken, RuntimeEvent
+from .guarded_checker import Guarded
+from .stages import Verdicts, check_in_stages
+
+AFTER_INTERRUPT: Final = Budget(1.0)
+"""Short, because the user waits for the command to end."""
+
+
+def wrong_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
+    """The invalid verdicts on a run that was cut short. Only a streamed checker can judge a part of a run."""
+    verdicts: tuple[Verdict, ...] = ()
+    if able := [Guarded(each) for each in checkers if isinstance(each, StreamedChecker)]:
+        with suppress(KeyboardInterrupt, SplitbrainError):  # The run is no pass anyway, and its history is kept.
+            for judged in check_in_stages(history, able, AFTER_INTERRUPT, requested=True):
+                verdicts = judged.verdicts
+    return Verdicts(tuple(each for each in verdicts if each.validity is Validity.INVALID))
+
+
+class LiveChecker:
+    """Shows a run to those that can tell before its end that something is wrong.
+
+    `stopped` says what they saw first, in words; "" as long as there is nothing. Raises UsageError if nobody can tell.
+    """
+
+    def __init__(self, checkers: Sequence[Checker], monitors: bool) -> None:
+        self.stopped = ""
+        self._failed: tuple[str, ...] = ()
+        self._streams = [checker.stream() for checker in checkers if isinstance(checker, StreamedChecker)]
+        if not self._streams and not monitors:
+            names = ", ".join(checker.name for checker in checkers)
+            raise UsageError(
+                f"cannot stop at the first violation, because these checkers need the whole history: {names}"
+            )
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """What checkers could not follow to the end of the run: that is judged only afterwards."""
+        keys = ", ".join(format_value(key, 40) for stream in self._streams for key in stream.given_up)
+        too_many = (
+            f"the live check gave up on {keys} because there were too many possible states; the check after "
+            "the run is complete; to stop early, use more --keys or fewer --clients"
+        )
+        return (*self._failed, *((too_many,) if keys else ()))
+
+    def event(self, event: Event) -> None:
+        """Take in what goes into the journal."""
+        for stream in tuple(self._streams):
+            try:
+                violation = stream.feed(event)
+            except Exception as error:
+                # A model may be anybody's, and an answer may be none: the check after the run looks at all of it.
+                self._streams.remove(stream)
+                reason = f"{type(error).__name__}: {error}"
+                self._failed += (f"the live check ended early: {reason}; check the model and the responses",)
+                continue
+            if violation is not None:
+                self.stop(event.time)
+
+    def report(self, report: RuntimeEvent, now: int) -> None:
+        """Take in what happened in the world."""
+        if isinstance(report, InvariantBroken):
+            self.stop(now)
+
+    def stop(self, now: int) -> None:
+        """A violation was seen at this time (nanoseconds)."""
+        self.stopped = self.stopped or f"stopped at the first violation, at {now / 1e9:.3f} s"

@@ -1,0 +1,59 @@
+"""Finds the faults that the user requested, and that the run did not inject as requested."""
+
+from collections.abc import Iterator
+
+from splitbrain.nemesis.display import format_fault_detail
+from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.fault import Trigger
+from splitbrain.nemesis.selection import NONE, SWARM, families_named
+from splitbrain.reports.model.caveat import Caveat
+
+from .run_metrics import RunMetrics
+
+
+def missed_faults(run: RunMetrics) -> tuple[Caveat, ...]:
+    """Return at most one caveat of each code. There are none if the run ended early or a search chose its faults."""
+    test = run.test
+    if run.played.summary.healed_at is None or test.plan is not None or test.probe is not None:
+        return ()
+    texts = {
+        "fault-never-fired": "; ".join(_unfired_in_schedule(run)) if test.schedule else _unfired_types(run),
+        "fault-weakened": _weakened_in_schedule(run),
+    }
+    return tuple(Caveat(code, text) for code, text in texts.items() if text)
+
+
+def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
+    for fault, effect in zip(run.played.faults, run.played.effects, strict=True):
+        if effect.started is not None:
+            continue
+        if isinstance(fault.at, Trigger):
+            reason = f"its `{fault.at.moment}` trigger did not occur in time; check the trigger"
+        else:
+            reason = "the run ended first; raise --time or --operations"
+        yield f"fault {fault.unit} ({fault.family}) never fired: {reason}"
+
+
+def _unfired_types(run: RunMetrics) -> str:
+    """Check the names in --faults. A pattern such as `leaders` is skipped, because faults do not record theirs."""
+    fired = {effect.family for effect in run.played.effects if effect.started is not None}
+    names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
+    unfired = []
+    for name in names:
+        families = FAMILIES.keys() & families_named(name, run.system.fault_model)
+        if families and fired.isdisjoint(families):
+            unfired.append(name)
+    return f"--faults {','.join(unfired)} never fired: try more seeds or a longer run" if unfired else ""
+
+
+def _weakened_in_schedule(run: RunMetrics) -> str:
+    """The schedule of a shrunk run is skipped, because the user did not write it."""
+    if not run.test.schedule or run.is_chosen:
+        return ""
+    weakened = (effect for effect in run.played.effects if effect.downgraded)
+    changes = [
+        f"fault {each.unit} ({each.family}) was limited: {format_fault_detail(each.downgraded)}" for each in weakened
+    ]
+    if changes and not run.test.beyond_tolerance:
+        changes.append("--beyond-tolerance lifts the limits of the fault model")
+    return "; ".join(changes)

@@ -1,0 +1,49 @@
+"""The arguments of a check, from the command line or from Python."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.models import Model
+from splitbrain.histories.field_mapping import OWN_MODEL, Options, parse
+from splitbrain.histories.jepsen_store import Store
+
+if TYPE_CHECKING:
+    from ..definition.workload import Workload
+
+
+class CheckOptions(Struct, frozen=True):
+    """The user's choices: the model, checker or workload that judges a history, and how its file is read."""
+
+    chosen: Model | Checker | None = None
+    workload: "Workload | None" = None
+    format: str | None = None
+    engine: str | None = None
+    names: Mapping[str, str] = {}
+    fields: str = ""
+    answers: str = ""
+    is_shared: bool = False
+    """Whether the options are for several files, of which one may lack a word that they name."""
+    initial: str | None = None
+    """The first values, in JSON."""
+    store: Store = Store()
+    """The facts that Jepsen or Maelstrom stored beside the file."""
+    level: str | None = None
+    """The level of isolation or consistency that is asked for, by its usual name."""
+
+    @property
+    def own_model(self) -> Model | None:
+        """The model that judges, by itself or in the workload, if the user wrote it."""
+        models = map(model_in, self.workload.checkers) if self.workload and self.chosen is None else [self.chosen]
+        return next((each for each in models if isinstance(each, Model) and each.is_own), None)
+
+    @property
+    def options(self) -> Options:
+        """The options that say how a file is read."""
+        found = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
+        model = self.own_model
+        if model is None or model.functions == {"txn"}:  # the readers of transactions come first
+            return found
+        return found | {OWN_MODEL: "\n".join(sorted(model.functions))}

@@ -1,0 +1,65 @@
+"""Describes an unclear response, and the client arguments that would declare its meaning."""
+
+from collections.abc import Sequence
+from http import HTTPStatus
+from typing import Final
+
+from splitbrain.reports.counterexample.responses import response_text
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.responses import is_readable, quoted
+
+from ..finished_run import ResponseQuestion
+from .suggestions import pattern_for
+
+CLAIMS: Final = {
+    "ok": "the write succeeded",
+    "value": "it contains the stored value",
+    "missing": "the key is missing",
+    "mismatch": "the comparison failed",
+    "not_leader": "the request had no effect",
+}
+
+
+def about_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> ResponseQuestion:
+    pattern = pattern_for(guess, exchanges)
+    if guess.meaning == "value":
+        confirmation = "pass a `value` phrase that covers the whole response"
+    elif guess.meaning == "missing" and guess.value:
+        confirmation = "pass a `value` that does not match it"
+    elif guess.status == HTTPStatus.ACCEPTED:
+        confirmation = f"add {guess.status} to `{guess.meaning}`"
+    elif (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
+        confirmation = f"add {guess.status} or a function to `{guess.meaning}`"
+    else:
+        confirmation = f"list {pattern} in `{guess.meaning}`, with any other response that means this"
+    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else pattern}"
+    if guess.meaning == "ok" and not guess.text:
+        denial = "pass the usual response as `ok`"
+    sentence = (
+        f"a violation depends on an ambiguous response: {_described(guess)}. "
+        f"If {CLAIMS[guess.meaning]}, {confirmation}; otherwise {denial}"
+    )
+    return ResponseQuestion("ambiguous-response", sentence, guess)
+
+
+def about_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> ResponseQuestion:
+    read = reads[-1]
+    pattern = pattern_for(read, exchanges)
+    advice = []
+    if is_readable(read.text):
+        statuses = {each.status for each in exchanges if each.meaning == "missing"}
+        is_default = read.status and statuses <= {HTTPStatus.NOT_FOUND}
+        missing = f"pass missing=(404, {pattern})" if is_default else f"add {pattern} to `missing`"
+        advice.append(f"If the value is gone, {missing}")
+    if read.text:
+        are_values_bare = all(each.text == each.value for each in exchanges if each.meaning == "value")
+        extractor = 'value="{value}"' if are_values_bare else "a `value` function that returns it"
+        advice.append(f"If it is a corrupt value, pass {extractor}")
+    advice.append(f"If it is an error, pass unknown={pattern}")
+    problem = f"{pluralize(len(reads), 'successful read')} had an unrecognized response: {_described(read)}"
+    return ResponseQuestion("unrecognized-read", ". ".join((problem, *advice)), read)
+
+
+def _described(exchange: Exchange) -> str:
+    return f"{quoted(exchange.request)} returned {response_text(exchange)}"

@@ -1,0 +1,46 @@
+"""Adds the raw responses of a declared store, and the question about an unclear one, to a run's record."""
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.reports.model.record import RunRecord
+
+from ..finished_run import FinishedRun
+
+
+def with_responses(record: RunRecord, played: FinishedRun, verdicts: Sequence[Verdict]) -> RunRecord:
+    """A question makes the run inconclusive. If the run failed or was interrupted, it becomes a warning."""
+    question = played.question
+    if question is not None and _only_lacks_reads(record, played, verdicts):
+        warning = f"liveness was not confirmed: {record.liveness.sentence}"
+        liveness = replace(record.liveness, promised=False)
+        record = replace(record, grade="unknown", liveness=liveness, warnings=(warning, *record.warnings))
+    if question is not None and record.grade not in ("invalid", "crashed", "interrupted"):
+        return replace(
+            record,
+            grade="unknown",
+            sentence=question.sentence,
+            objection=("unknown", question.sentence),
+            reason_code=question.code,
+            doubts=(*record.doubts, "unclear-response"),
+            responses=(question.exchange,),
+        )
+    counterexamples = (verdict.evidence[0] for verdict in verdicts if verdict.evidence)
+    operations = {each.index for counterexample in counterexamples for each in counterexample.operations}
+    return replace(
+        record,
+        responses=tuple(each for each in played.summary.exchanges if each.operation in operations),
+        warnings=record.warnings if question is None else (question.sentence, *record.warnings),
+    )
+
+
+def _only_lacks_reads(record: RunRecord, played: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
+    """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
+    has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
+    if record.grade != "invalid" or has_other_failure or played.question is None or record.liveness.since is None:
+        return False
+    exchange = played.question.exchange
+    is_after_faults = played.history.operations[exchange.operation].invoked >= record.liveness.since
+    return exchange.meaning == "unrecognized" and is_after_faults

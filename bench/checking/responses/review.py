@@ -1,0 +1,113 @@
+"""Enforces two rules for the run of a declared store, before its history is checked.
+
+A violation never rests on a guess. If the history is invalid, each operation with an unconfirmed response gets an
+unknown outcome. That history is checked and stored. If the violation disappears, the run asks about the response.
+
+A pass never ignores a read. If a successful read matched no pattern, the run asks about that response too.
+"""
+
+import re
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace as replace_data
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.verdict import Validity
+from splitbrain.histories.event import Completion, Event, NemesisEvent
+from splitbrain.histories.history import History
+from splitbrain.systems.database import READS
+from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.responses import failure_words, is_readable
+
+from ...definition.test import Test
+from ..finished_run import FinishedRun
+from ..grades import CHECK_INTERRUPTED
+from ..guarded_checker import Guarded
+from ..stages import check_in_stages
+from .ambiguities import about_guess, about_reads
+from .confirmation import contested_guesses, unconfirmed_guesses, values_in, written_by
+
+UNCONFIRMED: Final = "the result depends on an unconfirmed response"
+_EMPTY_FIELD: Final = re.compile(r'":\s*(null|"")')
+
+
+def reviewed(played: FinishedRun, test: Test, checkers: Sequence[Checker], budget: Budget) -> FinishedRun:
+    """Return the run with the history to check, and with the question that it raises unless that check fails."""
+    history, exchanges = played.history, played.summary.exchanges
+    if reads := _unrecognized_reads(exchanges):
+        played = replace_data(played, question=about_reads(reads, exchanges))
+    if test.requests and not test.rules.confirms_responses:
+        return played  # Earlier releases shrank runs without keeping the operations that confirm a form.
+
+    def is_invalid_without(ignored: Sequence[Exchange]) -> bool:
+        checked = _without(history, ignored, test.clients)
+        verdicts = next(check_in_stages(checked, [*map(Guarded, checkers)], budget, requested=True)).verdicts
+        return any(verdict.validity is Validity.INVALID for verdict in verdicts)
+
+    guesses = [*dict.fromkeys(unconfirmed_guesses(history, exchanges) + contested_guesses(history, exchanges))]
+    if not guesses:
+        return played
+    revised = replace_data(played, history=_without(history, guesses, test.clients), is_revised=True)
+    if played.interrupted:
+        return revised
+    try:
+        if not is_invalid_without(()):
+            return played
+        if is_invalid_without(guesses):
+            return revised
+        return replace_data(revised, question=about_guess(_decisive(guesses, is_invalid_without), exchanges))
+    except KeyboardInterrupt:
+        return replace_data(revised, interrupted=CHECK_INTERRUPTED)
+
+
+def _decisive(guesses: Sequence[Exchange], is_invalid_without: Callable[[Sequence[Exchange]], bool]) -> Exchange:
+    """Find a guess that a violation depends on: the end of the shortest prefix whose removal leaves no violation."""
+    index = bisect_left(range(len(guesses) - 1), True, key=lambda last: not is_invalid_without(guesses[: last + 1]))
+    return guesses[index]
+
+
+def _unrecognized_reads(exchanges: Sequence[Exchange]) -> list[Exchange]:
+    """Return the reads that may show lost or corrupt data. Error messages, such as `200 no leader`, do not."""
+    reads = [each for each in exchanges if each.meaning == "unrecognized"]
+    if not reads:
+        return []
+    harmless_words = {word for each in exchanges if each.meaning == "value" for word in failure_words(each.text)}
+
+    def is_error_message(text: str) -> bool:
+        words = failure_words(text) - harmless_words
+        if _EMPTY_FIELD.search(text):
+            words.discard("false")  # as in {"value": null, "found": false}
+        return bool(words) and is_readable(text)
+
+    return [each for each in reads if not is_error_message(each.text)]
+
+
+def _without(history: History, guesses: Sequence[Exchange], clients: int) -> History:
+    """Return the history in which no outcome depends on these responses."""
+    doubtful = {each.operation for each in guesses}
+    for guess in guesses:
+        if guess.meaning == "not_leader":  # The write was retried, so it may have been applied twice.
+            write = history.operations[guess.operation]
+            later = (each for each in history.by_key()[write.key] if not each.precedes(write))
+            doubtful |= {each.index for each in later if each.f == "cas" or written_by(write) & values_in(each.output)}
+    return History.from_events(_with_unknown_outcomes(history, doubtful, clients))
+
+
+def _with_unknown_outcomes(history: History, doubtful: Collection[int], clients: int) -> Iterator[Event]:
+    """As in the runner, a read just fails, and a client gets a new process number after any other unknown outcome."""
+    renewals: Counter[int] = Counter()
+    for event in history.events():
+        if isinstance(event, NemesisEvent):
+            yield event
+            continue
+        client = event.process % clients
+        renumbered = replace(event, process=event.process + renewals[client] * clients)
+        if isinstance(event, Completion) and event.operation in doubtful and event.outcome != "info":
+            is_read = history.operations[event.operation].f in READS
+            renumbered = replace(renumbered, outcome="fail" if is_read else "info", output=None, error=UNCONFIRMED)
+            renewals[client] += not is_read
+        yield renumbered

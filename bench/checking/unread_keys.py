@@ -1,0 +1,88 @@
+"""Finds the written keys that no client read after the faults. A lost write on such a key would go unnoticed."""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from splitbrain.checkers.checker import model_in
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.transactions.step_lists import are_steps
+from splitbrain.systems.database import READS
+
+from .run_metrics import RunMetrics
+from .writes import acknowledged_writes, is_write
+
+SHOWN_KEYS: Final = 8
+
+
+def unread_keys(run: RunMetrics) -> str:
+    """Describe the written keys that lack a successful final read. Return "" if there are none."""
+    final_reads = [each for each in run.final_operations if not is_write(each)]
+    if keys := _keys_with_failed_reads(run, final_reads):
+        subject = "" if keys == [None] else f" of {_listed(keys)}"
+        return (
+            f"no final read{subject} succeeded, so a lost write would go unnoticed: see the server logs, "
+            "or raise `liveness` if recovery takes longer"
+        )
+    if keys := _omitted_keys(run, final_reads):
+        return (
+            f"the final reads omit {_listed(keys)}, so a lost write would go unnoticed: "
+            "read every written key in the workload's `final`"
+        )
+    return ""
+
+
+def requires_final_reads(run: RunMetrics) -> bool:
+    """Whether an unread key makes the run inconclusive. Without a promise of recovery, it is only a caveat."""
+    promises_recovery = run.system.fault_model.liveness is not None and not run.test.beyond_tolerance
+    return promises_recovery and run.test.rules.reads_every_key
+
+
+def _keys_with_failed_reads(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:
+    read = _keys_of(each for each in final_reads if each.outcome == "ok")
+    unread = [key for key in _keys_of(final_reads) if key not in read]
+    if not unread:
+        return []
+    # Unlike `run.writes`, these include the warm-up.
+    writes = acknowledged_writes(run.played.history.operations, run.workload.checkers)
+    written = _keys_of(writes or ())
+    if writes is None or None in written:  # Any key may have been written.
+        return unread
+    return [key for key in unread if key in written or _may_cover_many_keys(key)]
+
+
+def _omitted_keys(run: RunMetrics, final_reads: Sequence[Operation]) -> list[Value]:
+    """Return the keys that were written before the faults ended, and that the workload did not read afterwards.
+
+    Only a model guarantees that keys are independent. For another checker, one read may cover any number of keys.
+    """
+    reads_single_keys = all(each.f in READS and each.key is not None for each in final_reads)
+    has_model = any(map(model_in, run.workload.checkers))
+    if not (run.effective and run.writes and final_reads and reads_single_keys and has_model):
+        return []
+    write_indices = {each.index for each in run.writes}
+    later = (each for each in run.operations if each.invoked >= run.end and each.outcome == "ok")
+    read = _keys_of(each for each in later if each.index not in write_indices)
+    written = _keys_of(each for each in run.writes if each.invoked < run.end)
+    return [key for key in written if key is not None and key not in read]
+
+
+def _keys_of(operations: Iterable[Operation]) -> dict[Value, None]:
+    """Return the keys of the operations and of their transaction steps, as an ordered set."""
+    keys: list[Value] = []
+    for each in operations:
+        if each.f == "txn" and isinstance(each.input, tuple) and are_steps(each.input):
+            keys += (step[1] for step in each.input if isinstance(step, tuple))
+        else:
+            keys.append(each.key)
+    return dict.fromkeys(keys)
+
+
+def _may_cover_many_keys(key: Value) -> bool:
+    """A read without a key returns the whole state, and the key of a scan is a range."""
+    return key is None or isinstance(key, tuple)
+
+
+def _listed(keys: Sequence[Value]) -> str:
+    noun = "key" if len(keys) == 1 else "keys"
+    more = f" and {len(keys) - SHOWN_KEYS:,} more" if len(keys) > SHOWN_KEYS else ""
+    return f"{noun} {', '.join(map(str, keys[:SHOWN_KEYS]))}{more}"

@@ -1,0 +1,65 @@
+"""Finds a partition during which a connected majority of the servers served no client."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from splitbrain.nemesis.fault import Unit
+from splitbrain.reports.formatting.text import duration, pluralize
+from splitbrain.support.units import SECOND
+
+from .run_metrics import RunMetrics, span_of
+
+USUAL_FAILOVER: Final = 3 * SECOND
+"""A shorter outage may be an election, in a system that declares no `failover`."""
+
+
+@dataclass(frozen=True)
+class UnservedMajority:
+    """`servers` were connected for `length` nanoseconds, in which none of so many `operations` succeeded."""
+
+    servers: tuple[str, ...]
+    length: int
+    operations: int
+
+    @property
+    def sentence(self) -> str:
+        return (
+            f"{' and '.join(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
+            f"a partition ({pluralize(self.operations, 'operation')} tried): see their logs, "
+            "and check that clients try "
+            "another server; if an election may take that long, set `failover`"
+        )
+
+
+def unserved_majority(run: RunMetrics) -> UnservedMajority | None:
+    """The longest such outage that lasted until its partition ended, while no other fault was active."""
+    database, servers = run.system.database, run.played.world.servers
+    if database is None or servers is None or len(database.groups) > 1 or run.is_chosen:
+        return None
+    units = {unit.fault.unit: unit for unit in run.played.summary.units}
+    outages = []
+    for cut in (each for each in run.effective if each.family == "partition" and each.unit in units):
+        start, stop = span_of(cut, run.end)
+        other_faults = (span_of(each, run.end) for each in run.effective if each is not cut)
+        responses = (each.completed or 0 for each in run.operations if each.outcome == "ok")
+        start = max([start, *(end for begin, end in other_faults if begin < stop)])
+        start = max([start, *(time for time in responses if time < stop)])
+        tried = sum(start <= each.invoked < stop for each in run.operations)
+        majority = _connected_majority(units[cut.unit], servers.names)
+        is_long = stop - start > (run.system.fault_model.failover or USUAL_FAILOVER)
+        if majority and is_long and tried >= len(servers.names):
+            outages.append(UnservedMajority(majority, stop - start, tried))
+    return max(outages, key=lambda each: each.length, default=None)
+
+
+def _connected_majority(partition: Unit, servers: Sequence[str]) -> tuple[str, ...]:
+    """A majority whose links to each other and to the clients are intact; empty if none is found."""
+    cut = {frozenset(link) for link in partition.grudge}
+    without_clients = {name for link in cut if not link.issubset(servers) for name in link}
+    reachable = [name for name in servers if name not in without_clients]
+    for server in reachable:
+        side = tuple(name for name in reachable if frozenset((server, name)) not in cut)
+        if 2 * len(side) > len(servers) and not any(link.issubset(side) for link in cut):
+            return side
+    return ()

@@ -1,0 +1,118 @@
+"""Finds the first operation and the first system call in which two runs of a test differ, and the likely causes."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import zip_longest
+from pathlib import Path, PurePosixPath
+from typing import Final, TypeVar
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.store import load
+from splitbrain.reports.formatting.text import format_response, keyed_request, printable
+from splitbrain.support.units import SECOND
+
+from ..runtimes.tracer.call_log import Call, CallLog
+from ..storage.file_names import CALLS, HISTORY
+
+T = TypeVar("T")
+
+NAMED: Final = 3
+"""The number of changed files that are named."""
+UNSEEDED: Final = (
+    "a program uses something that the seed does not control: "
+    "a file outside its directory, inode numbers, the rdrand instruction, or the address of a Python object"
+)
+
+
+@dataclass(frozen=True)
+class RunObservation:
+    """What happened in a run. `calls` is the packed log of a traced run."""
+
+    operations: Sequence[Operation]
+    calls: bytes = b""
+
+    @classmethod
+    def stored(cls, directory: Path) -> "RunObservation":
+        """As much as can be read of a run directory."""
+        operations: Sequence[Operation] = ()
+        calls = b""
+        with suppress(SplitbrainError):
+            operations = load(directory / HISTORY).operations
+        with suppress(OSError):
+            calls = (directory / CALLS).read_bytes()
+        return cls(operations, calls)
+
+
+def divergence(first: RunObservation, second: RunObservation, changes: Sequence[str] = ()) -> list[str]:
+    """Sentences on how the second run differs. `changes` are those that are known of the code and the machine."""
+    found = [_first_operation(first.operations, second.operations)]
+    before, now = CallLog.of(first.calls), CallLog.of(second.calls)
+    if before is not None and now is not None:
+        found.append(_first_call(before, now))
+        changes = [*changes, *_changed_files(before.head.files, now.head.files)]
+    causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
+    if causes:
+        found.append(f"Not deterministic: {'; '.join(causes)}.")
+    if changes:
+        found.append(f"Changed since the recording: {'; '.join(changes)}.")
+    elif now is not None and not causes:
+        found.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
+    return [printable(sentence) for sentence in found if sentence]
+
+
+def _first_pair(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
+    return next(((old, new) for old, new in zip_longest(first, second) if old != new), None)
+
+
+def _first_operation(first: Sequence[Operation], second: Sequence[Operation]) -> str:
+    if not first or not second:
+        return ""
+    pair = _first_pair(*([(each.index, _operation(each)) for each in run] for run in (first, second)))
+    if pair is None:
+        return "All operations are identical."
+    number = next(each[0] for each in pair if each)
+    old, new = (each[1] if each else "none" for each in pair)
+    return f"First differing operation: number {number}. Recorded: {old}. Now: {new}."
+
+
+def _operation(operation: Operation) -> str:
+    end = "" if operation.completed is None else f" to {_seconds(operation.completed)}"
+    return f"{keyed_request(operation)} → {format_response(operation)} ({_seconds(operation.invoked)}{end})"
+
+
+def _first_call(before: CallLog, now: CallLog) -> str:
+    pair = _first_pair(before.calls(), now.calls())
+    if pair is None:
+        return "No system call differs, but the bytes that clients write are not compared."
+    old, new = pair
+    if old and new and old._replace(data=new.data) == new:
+        return f"First differing system call: {_call(old)} writes different bytes."
+    return f"First differing system call. Recorded: {_call(old)}. Now: {_call(new)}."
+
+
+def _call(call: Call | None) -> str:
+    if call is None:
+        return "none"
+    when = f"at {_seconds(call.time)}" if call.time >= 0 else f"{_seconds(-call.time)} before the clients began"
+    return f"{call.name} of {call.machine} (thread {call.thread}) {when}"
+
+
+def _seconds(nanoseconds: int) -> str:
+    """With as many digits as it takes, because the first difference is often tiny."""
+    return f"{nanoseconds / SECOND:.9f}".rstrip("0").rstrip(".") + " s"
+
+
+def _changed_files(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
+    """A phrase on the files that both runs read, with other contents. A file that was only moved has not changed."""
+    old = {(PurePosixPath(path).name, digest) for path, digest in before.items()}
+    new = {(PurePosixPath(path).name, digest) for path, digest in now.items()}
+    replaced = {name for name, _ in old - new}
+    changed = [
+        path
+        for path, digest in now.items()
+        if (name := PurePosixPath(path).name) in replaced and (name, digest) not in old
+    ]
+    more = f" and {len(changed) - NAMED} more files" if len(changed) > NAMED else ""
+    return [f"the contents of {', '.join(changed[:NAMED])}{more}, which the run reads"] if changed else []

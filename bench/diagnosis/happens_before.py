@@ -1,0 +1,64 @@
+"""The happens-before relation of a simulated run, as a graph of networkx. No run loads this module by itself."""
+
+from collections.abc import Iterable
+
+import networkx as nx
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.model.record import RunRecord
+from splitbrain.reports.trace.steps import Step
+
+from ..checking.live_check import LiveChecker
+from ..definition.mode_names import mode_of
+from ..definition.test import Test
+from ..runner.preparation import prepare
+from ..runtimes.registry import runtime_kind_for
+from .rerun import observed
+
+
+def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
+    """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
+    if runtime_kind_for(test).inspect is None:
+        raise UsageError(f"happens_before() needs a simulated run, but this one ran in {mode_of(test.world)} mode")
+    if record.grade == "interrupted":
+        raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
+    prepared = prepare(test, plan)
+    watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
+    world, _ = observed(prepared, watch, lambda: None, windows=())
+    if world.record().trace.hash != record.event_log:
+        raise ContractError(
+            f"happens_before() reruns the test, and the rerun of {test.system} differed: "
+            "`splitbrain replay` of a saved run shows where"
+        )
+    return _graph(world.observed.steps)
+
+
+def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":
+    graph: nx.DiGraph[int] = nx.DiGraph()
+    latest: dict[str, int] = {}
+    for step in steps:
+        if step.kind in ("drop", "hold"):  # these happen in the network, and the node does not see them
+            continue
+        graph.add_node(
+            step.position,
+            node=step.node,
+            time=step.time,
+            kind=step.kind,
+            subject=step.subject,
+            operation=_operation(step),
+        )
+        if step.node in latest:
+            graph.add_edge(latest[step.node], step.position, kind="node")
+        if step.kind == "deliver" and step.caused_by is not None:
+            graph.add_edge(step.caused_by, step.position, kind="message")
+        latest[step.node] = step.position
+    return graph
+
+
+def _operation(step: Step) -> int | None:
+    match step.kind, step.subject:
+        case ("invoke", Invocation(operation=number)) | ("complete", (int() as number, *_)):
+            return number
+    return None

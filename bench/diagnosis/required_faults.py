@@ -1,0 +1,72 @@
+"""Adds to a trace what reruns with other faults and delays show: the required faults and the point of no return."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.events.schema import CONTEXT, ESSENTIAL, IMPORTANT, Event, Field, KeyEventReason, Trace
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.terminal.event_table import milliseconds
+from splitbrain.reports.trace.conclusions import with_field, with_required_faults
+from splitbrain.reports.trace.fault_fields import faults_field
+from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
+
+from .counterfactuals import Counterfactuals
+
+MOST_TRIED: Final = 3
+"""The number of faults that are tried. Each costs up to 33 reruns."""
+
+
+class OutOfTimeError(Exception):
+    """There is no time left for reruns."""
+
+
+def suspected_period(trace: Trace) -> tuple[int, int]:
+    """The times of the first and the last of the best key events, apart from faults."""
+    times = [event.time for event in _best(trace) if event.fault is None or event.id == trace.failure]
+    return times[0], times[-1]
+
+
+def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Counterfactuals) -> Trace:
+    """Reruns without each of the last faults among the best key events."""
+    units = {event.fault for event in _best(trace)}
+    suspects = sorted((each for each in effects if each.unit in units), key=lambda each: each.started or 0)
+    results: list[tuple[Effect, bool | None]] = []
+    with suppress(OutOfTimeError):
+        for effect in suspects[-MOST_TRIED:]:
+            is_required = trials.takes(effect)
+            results.append((effect, is_required))
+    if spared := [effect for effect, is_required in results if is_required is False]:
+        trace = with_ranked_faults(trace, [each.unit for each in spared], KeyEventReason("fault", CONTEXT))
+    for result, label in ((True, "Required faults"), (None, "Contributing faults")):
+        if required := [effect for effect, is_required in results if is_required is result]:
+            trace = with_required_faults(trace, required, label)
+    if spared:
+        trace = with_field(trace, faults_field(spared, trace.origin, "Also fails without"))
+    end = max((event.time for event in _best(trace)), default=0)
+    untested = sum(each.started is not None and each.started <= end for each in effects) - len(results)
+    if results and untested > 0:
+        trace = with_field(trace, Field("Possibly required", f"{pluralize(untested, 'other fault')} (not checked)"))
+    return trace
+
+
+def with_point_of_no_return(trace: Trace, trials: Counterfactuals) -> Trace:
+    """Finds the first of the best key events after which nearly every rerun fails, whatever the message delays."""
+    *earlier, last = _best(trace)
+    events = {event.time: event for event in earlier if event.time < last.time}
+    try:
+        time = trials.lost_since(sorted(events))
+    except OutOfTimeError:
+        return trace
+    if time is None:
+        return trace
+    trace = with_keys(trace, {events[time].id: KeyEventReason("point of no return", ESSENTIAL)})
+    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
+    return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
+
+
+def _best(trace: Trace) -> list[Event]:
+    return [event for event in trace.events if event.key is not None and event.key.rank <= IMPORTANT]

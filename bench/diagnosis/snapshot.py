@@ -1,0 +1,112 @@
+"""Repeats a run of simulated servers up to a time, and keeps their files and a core file of each process."""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, cast
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.reports.formatting.times import TimeFormat
+
+from ..checking.live_check import LiveChecker
+from ..runner.main_loop import EventRecorder, Progress, drive
+from ..runner.operation_times import narrowed
+from ..runner.preparation import PreparedRun
+from ..runner.runner import Runner
+from ..runtimes.kind import RuntimeConfig
+from ..runtimes.nested_loop import own_loop
+from ..runtimes.runtime import StoppedProcess, TracedWorld
+from ..runtimes.tracer.core_file import renumber_threads
+from ..storage.run_directory import CAPTURE, DATA, LOGS, wrap_os_errors
+
+CORES: Final = "cores"
+PATIENCE: Final = 300
+"""Seconds that gdb has for one core file."""
+
+
+@dataclass(frozen=True)
+class Core:
+    """The core file of a process of a server, and the path of its program."""
+
+    server: str
+    program: str
+    path: Path
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The run has stopped at `time`, in nanoseconds since it began. `down` are the servers without a process."""
+
+    time: int
+    history: History
+    cores: Sequence[Core]
+    down: Sequence[str]
+    warnings: Sequence[str]
+
+
+def take_snapshot(
+    prepared: PreparedRun, time: int, folder: Path, progress: Callable[[Progress], None], *, pcap: bool
+) -> Snapshot:
+    """Run up to the time, in nanoseconds since the start. The folder is replaced, and gets the logs, files and cores.
+
+    Raises UsageError if the servers are not simulated programs, or if the run ends sooner.
+    """
+    test = prepared.test
+    if not prepared.kind.abilities(test).traced:
+        raise UsageError(f"--stop-at needs external programs in simulated mode, and this run of {test.system} has none")
+    with wrap_os_errors(folder):
+        shutil.rmtree(folder, ignore_errors=True)
+        (folder / LOGS).mkdir(parents=True)
+        (folder / CORES).mkdir()
+    watch = LiveChecker(prepared.workload.checkers, False) if test.stop_on_violation else None
+    capture = folder / CAPTURE if pcap else None
+    setting = RuntimeConfig(
+        test, prepared.system, prepared.deployment, folder / LOGS, capture, folder / DATA, plan=prepared.plan
+    )
+    try:
+        with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
+            runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), world.now
+            ending = drive(runner, world, watch, progress, prepared, until=began + time)
+            if not ending.can_go_on:
+                last = TimeFormat(began).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
+                end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
+                raise UsageError(f"--stop-at: {end}")
+            stopped, processes = world.now - began, cast(TracedWorld, world).release()
+            progress(Progress("writing core files", world.now, runner.operations))
+            made = [each for name, ids in processes.items() for each in _cores(name, ids, folder / CORES)]
+    except BaseException:
+        shutil.rmtree(folder, ignore_errors=True)
+        raise
+    return Snapshot(
+        stopped,
+        History.from_events(narrowed(events.events, world.record().spans)),
+        [each for each in made if isinstance(each, Core)],
+        [name for name, ids in processes.items() if not ids],
+        [*dict.fromkeys(each for each in made if isinstance(each, str))],
+    )
+
+
+def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> Iterator[Core | str]:
+    """For each of a server's stopped processes its core file, or a sentence on why it has none."""
+    if shutil.which("gdb") is None:
+        yield "no core files were written, because gdb is not installed: install it, and replay again"
+        return
+    for number, process in enumerate(processes, 1):
+        path = folder / (f"{server}.core" if len(processes) == 1 else f"{server}-{number}.core")
+        offline = ("-iex", "set debuginfod enabled off", "-iex", "set auto-load off")
+        command = ("gdb", "-nx", "-batch", "-readnever", *offline, "-p", str(process.pid), "-ex", f"gcore {path.name}")
+        try:
+            program = os.readlink(f"/proc/{process.pid}/exe")
+            done = subprocess.run(command, cwd=folder, capture_output=True, timeout=PATIENCE, check=False)
+            if not done.returncode:
+                renumber_threads(path, process)
+        except (OSError, subprocess.TimeoutExpired) as error:
+            yield f"{path.name} is missing: {error}"
+            continue
+        said = " ".join(done.stderr.decode(errors="replace").strip().splitlines()[-2:])
+        yield (Core(server, program, path) if not done.returncode else f"{path.name} is missing: gdb failed: {said}")

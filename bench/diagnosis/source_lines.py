@@ -1,0 +1,109 @@
+"""Records the source lines of a failed run of external servers in a replay."""
+
+import os
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from time import monotonic
+from traceback import print_exception
+from typing import Final
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports.events.schema import Trace
+from splitbrain.reports.trace.external.code.windows import windows_of
+from splitbrain.reports.trace.from_programs import Explained
+from splitbrain.reports.traffic.execution import Execution
+
+from ..checking.finished_run import FinishedRun
+from ..definition.catalogue import bundled
+from ..runner.preparation import PreparedRun
+from ..runtimes.tracer.lines.project import Project
+from ..runtimes.tracer.lines.recorder import LineRecording
+from ..runtimes.tracer.lines.tables import LineTables
+from ..runtimes.tracer.simulation import WORKSPACE
+from ..time_budget import living_time
+from ..verdict_guard import TRACEBACK
+from .failed_run import FailedRun
+from .rerun import replayed
+
+VARIABLE: Final = "SPLITBRAIN_SOURCE"
+"""The directory of the project's source, or `off`."""
+MAX_CPU_SECONDS: Final = 14.0
+"""With the time to add the lines to the trace, recording takes at most 15 s."""
+CHECK_INTERVAL_SECONDS: Final = 0.2
+
+
+def with_source_lines(
+    prepared: PreparedRun, failed: FailedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
+) -> tuple[Explained | None, bool]:
+    """Return a trace with source lines or the reason for their absence, and whether a replay was identical.
+
+    The trace is None if there is nothing to add to the given one. `free_seconds` extends the CPU time limit, for a
+    replay that takes the place of another one. `announce` is called before the replay.
+    """
+    try:
+        execution = _record(prepared, failed.played, trace, free_seconds, announce)
+        explained = failed.explained(execution) if execution.steps or execution.problem else None
+    except Exception as error:  # The verdict and its report do not depend on the recording.
+        if os.environ.get(TRACEBACK):
+            print_exception(error)
+        reason = str(error) if isinstance(error, SplitbrainError) else f"{type(error).__name__}: {error}"
+        return failed.explained(Execution(problem=f"recording failed: {reason}")), False
+    return explained, bool(execution.steps)
+
+
+def _record(
+    prepared: PreparedRun, played: FinishedRun, trace: Trace, free_seconds: float, announce: Callable[[], None]
+) -> Execution:
+    setting, original = os.environ.get(VARIABLE, ""), played.world.trace
+    if setting == "off" or (bundled(prepared.test.system) and not prepared.test.binaries):
+        return Execution()
+    if setting and not os.path.isdir(setting):
+        return Execution(problem=f"{VARIABLE}={setting} is not a directory; set it to the source directory or to off")
+    limit = _CpuLimit(MAX_CPU_SECONDS + free_seconds)
+    tables = LineTables(Project(Path(setting).resolve() if setting else None), limit.check)
+    if not _may_have_source(original.server_files(), tables):
+        return Execution(problem=_missing_source(tables))
+    if original.forced:
+        return Execution(problem="this run cannot be reproduced exactly")
+    announce()
+    recording = LineRecording(tables, windows_of(trace), original.origin, limit.check)
+    replay, _ = replayed(prepared, recording)
+    if limit.problem or replay.trace.hash != original.hash:
+        return Execution(problem=limit.problem or "the replay with line recording differed from this run")
+    has_lines = any(step.lines for steps in recording.steps.values() for step in steps)
+    return Execution(recording.steps, "" if has_lines else _missing_source(tables))
+
+
+class _CpuLimit:
+    """Counts the time of all processes. `check` raises only once, so that the replay can still be closed."""
+
+    def __init__(self, seconds: float) -> None:
+        self.problem = ""
+        self._deadline = living_time() + seconds
+        self._next_check = 0.0
+
+    def check(self) -> None:
+        if self.problem or monotonic() < self._next_check:
+            return
+        self._next_check = monotonic() + CHECK_INTERVAL_SECONDS
+        if living_time() >= self._deadline:
+            self.problem = f"the time limit was reached; shrink the run, or set {VARIABLE} to a smaller directory"
+            raise SplitbrainError(self.problem)
+
+
+def _may_have_source(files: Sequence[str], tables: LineTables) -> bool:
+    for path in files:
+        if path.endswith(".py") and tables.project.source(path):
+            return True
+        if path.startswith(f"{WORKSPACE}/"):  # The run's own files are gone, so only the replay can read them.
+            if path.endswith(".py"):
+                return True
+        elif tables.of(path).lines:
+            return True
+    return False
+
+
+def _missing_source(tables: LineTables) -> str:
+    """Libraries rarely belong to the project, so a missing `-g` is reported only for programs."""
+    problems = (table.problem for path, table in tables.by_path.items() if ".so" not in Path(path).suffixes)
+    return next(filter(None, problems), "the servers ran no Go, C, C++, Rust or Python code of this project")

@@ -1,0 +1,189 @@
+"""Builds the trace of a failed simulated run: reruns it with every step recorded, and finds the required faults."""
+
+from collections.abc import Sequence
+from math import inf
+from time import monotonic, process_time
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Validity
+from splitbrain.reports.events.schema import Field, FinalState, Trace
+from splitbrain.reports.events.values import segment
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.trace.conclusions import (
+    with_executed_twice,
+    with_field,
+    with_minimal_faults,
+    with_required_faults,
+)
+from splitbrain.reports.trace.focus import Focus, focus_of
+from splitbrain.reports.trace.from_history import trace_of_history
+from splitbrain.reports.trace.from_steps import trace_of_steps
+from splitbrain.reports.trace.index import Index
+from splitbrain.reports.trace.key_events import with_key_events
+from splitbrain.reports.trace.ownership import ownership
+from splitbrain.reports.trace.steps import RecordedSteps, Step
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..checking.live_check import LiveChecker
+from ..runner.preparation import PreparedRun
+from ..runtimes.runtime import InspectedRuntime
+from ..runtimes.simulated.programs import Programs
+from .counterfactuals import Counterfactuals
+from .required_faults import OutOfTimeError, suspected_period, with_point_of_no_return, with_tried_faults
+from .rerun import observed
+
+SECONDS: Final = 10.0
+"""The CPU time for the reruns. A second try with a smaller window gets half as much."""
+
+PATIENCE: Final = 30.0
+"""Limit in seconds of real time, for nodes that run in other processes."""
+
+MOST_EVENTS: Final = 500_000
+"""A run with more events is not rerun, because the rerun would not end in time."""
+
+WATCHED, WATCHED_OF_SERVICES = 5_000, 2_000
+"""Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
+
+LEAST_WATCHED: Final = 200
+"""The same in a second try, if the states were too large."""
+
+AFTER: Final = 300 * MILLISECOND
+"""Time for which events are still of interest after a violation."""
+
+NO_TIME: Final = "messages and state, because the rerun that records them ran out of time"
+DIFFERED: Final = "messages and state, because a rerun differed. `splitbrain replay` shows where"
+
+
+class TraceRerun:
+    """The reruns of one failed run with so many `events`, for at most `seconds`: None for as long as it takes."""
+
+    def __init__(self, prepared: PreparedRun, run: CheckedRun, seconds: float | None, events: int = 0) -> None:
+        self._prepared = prepared
+        self._run = run
+        self._focus = focus_of(run)
+        self._events = events
+        platform = prepared.deployment.platform
+        self._is_service = isinstance(platform, Programs)
+        patience = inf if platform is None or self._is_service else PATIENCE
+        self._until = monotonic() + min(inf if seconds is None else seconds, patience)
+        self._most = process_time() + SECONDS
+        self._final_states: tuple[FinalState, ...] = ()
+        self.steps: tuple[Step, ...] = ()
+        """The steps of the observed run, once a rerun was equal to the run."""
+        self.equal: bool | None = None
+        """Whether the rerun was equal to the run; None until one has ended."""
+
+    def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace:
+        """The trace of the run. Without an equal rerun, it has only the operations and the faults.
+
+        With `tried`, the run is rerun without each fault among the best key events, to find out whether it is required.
+        `minimal` says that shrinking has shown all faults to be required.
+        """
+        recording, record = self._observe(), self._run.record
+        if recording is None:
+            reason = DIFFERED if self.equal is False else NO_TIME
+            return with_field(trace_of_history(self._run), Field("Not recorded", reason))
+        self.steps = recording.steps
+        with rare_collections():
+            trace = self._selected(recording)
+        if self._prepared.test.trace:  # The steps of an exploration lose messages without any fault.
+            return trace
+        if minimal or not record.faults_begun:
+            trace = with_minimal_faults(trace, record.effects, self._focus.time)
+        elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
+            trace = with_required_faults(trace, absences[-1:], "Last fault before the stall")
+        trials = self._trials(trace) if tried else None
+        if trials is None:
+            return trace
+        return with_point_of_no_return(trace if minimal else with_tried_faults(trace, record.effects, trials), trials)
+
+    def _observe(self) -> RecordedSteps | None:
+        prepared = self._prepared
+        most = WATCHED_OF_SERVICES if self._is_service else WATCHED
+        for watched in (most, LEAST_WATCHED) if self._events <= MOST_EVENTS else ():
+            stops = prepared.test.stop_on_violation
+            watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
+            try:
+                world, _ = observed(prepared, watch, self._wait, self._windows(watched), self._look_at_the_end)
+            except OutOfTimeError:
+                self._most = process_time() + SECONDS / 2
+                continue
+            self.equal = world.record().trace.hash == self._run.record.event_log
+            return world.observed if self.equal else None
+        return None
+
+    def _windows(self, watched: int) -> Sequence[tuple[float, float]]:
+        """The times in which state and code are recorded. A small minimized run is recorded completely."""
+        if self._prepared.test.requests and self._events <= watched:
+            return [(0, inf)]
+        return _windows(self._focus, self._run.record.ended_at * watched / self._events if self._events else inf)
+
+    def _look_at_the_end(self, world: InspectedRuntime) -> None:
+        if self._focus.stalled_since is not None:
+            self._final_states = world.last_states()
+
+    def _selected(self, recording: RecordedSteps) -> Trace:
+        """The trace with its key events, and with what its events alone show."""
+        deployment, focus = self._prepared.deployment, self._focus
+        groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
+        index = Index(trace_of_steps(recording, self._run, groups))
+        shard_path = deployment.shard_path
+        shards = {key: ("memory", *map(segment, shard_path(key))) for key in focus.keys} if shard_path else {}
+        trace = with_key_events(index, focus, shards.values())
+        trace = with_executed_twice(trace, index, self._run.history.operations)
+        # Servers that were away during a stall return when the run ends, so their final state says nothing about it.
+        returned = {each.node for each in trace.events if each.id > (trace.failure or 0) and each.fault is not None}
+        return replace(
+            trace,
+            ownership=tuple(span for key, path in shards.items() for span in ownership(trace, key, path)),
+            final_states=tuple(state for state in self._final_states if state.node not in returned),
+        )
+
+    def _trials(self, trace: Trace) -> Counterfactuals | None:
+        """None if reruns with other faults and delays can show nothing about this failure."""
+        prepared, failure = self._prepared, failure_of(self._run)
+        if failure is None or failure.kind == "liveness" or prepared.workload.script:
+            return None
+        if prepared.plan.chooses_faults:  # A rerun would choose its own faults, so none can be removed or held fixed.
+            return None
+        invalid = [verdict for verdict in self._run.verdicts if verdict.validity is Validity.INVALID]
+        proof = failure.evidence if any(verdict.evidence for verdict in invalid) else None
+        keys = () if proof is None or proof.key is None else (proof.key,)
+        culprit = None if proof is None else self._focus.culprit
+        period = suspected_period(trace)
+        return Counterfactuals(prepared, self._run.record, invalid, keys, period, culprit, self._until, self._wait)
+
+    def _wait(self) -> None:
+        if monotonic() > self._until or process_time() > self._most:
+            raise OutOfTimeError
+
+
+def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
+    """One window around the start of the failure and one up to its end. A stall has a third after the last success.
+
+    `span` is the time that the run takes for the number of events that may be watched.
+    """
+    if focus.stalled_since is None:
+        start = min((operation.invoked for operation in focus.operations), default=focus.time)
+        windows = [(start - span / 2, start + span / 2), (focus.time - span, focus.time + min(AFTER, span / 8))]
+    elif span >= focus.time:
+        return [(0, inf)]
+    else:
+        reach = min(SECOND, span / 8)
+        windows = [
+            (focus.last_success, focus.last_success + span / 2),
+            (focus.stalled_since - span / 2, focus.stalled_since + reach),
+            (focus.time - reach, inf),
+        ]
+    last_end = windows[-1][1]
+    merged: list[tuple[float, float]] = []
+    for first, last in sorted(windows):
+        if merged and first <= merged[-1][1]:
+            merged[-1] = merged[-1][0], min(max(merged[-1][1], last), last_end)
+        else:
+            merged.append((first, last))
+    return merged

@@ -1,0 +1,277 @@
+"""The breadth-first search over rows of numbers. _native/search.hpp is its twin, and visits the same states."""
+
+from bisect import insort
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
+from itertools import islice
+from typing import Final, NamedTuple
+
+from splitbrain.support import native
+
+from .execution import Step
+from .properties import BROKEN
+from .space import (
+    ANSWERED,
+    CLIENTS,
+    CLOCK,
+    DUPLICATES,
+    FIRE,
+    INVOKE,
+    INVOKED,
+    KILLS,
+    NODES,
+    OPERATIONS,
+    PROMPT,
+    RECEIVE,
+    RESTART,
+    STALLED,
+    TIMERS,
+    WAITS,
+    Row,
+    Space,
+    Transition,
+)
+
+try:
+    from ._native import _search
+except ImportError:
+    NATIVE = False
+else:
+    NATIVE = native.WANTED
+
+EXHAUSTED, STOPPED, FAILED, REACHED = range(4)
+EVERY: Final = 256
+"""The limits are checked after this many states were expanded."""
+MOST_EAGER: Final = 64
+"""The number of deliveries that are taken at once after a step. Without a limit, two nodes could go on for ever."""
+
+GoOn = Callable[[int, int, int], bool]
+"""Gets the number of states, the depth and the bytes in use, and returns whether the search may go on."""
+Successor = tuple[Row | None, list[Step]]
+"""A state (None after a violation), and the steps that lead to it."""
+
+
+class BfsResult(NamedTuple):
+    """The result of a search. One trace had `answered` answers.
+
+    All traces of up to `depth` steps were checked, unless the search was reduced.
+    `size` is the largest number of bytes in use. `path` has the position of each state of the trace among the
+    successors of the state before it.
+    """
+
+    end: int
+    states: int
+    depth: int
+    answered: int
+    size: int
+    path: list[int]
+
+
+def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> BfsResult:
+    """Visit all states by their distance from `first`, until one is a violation or reaches the staged goal."""
+    if native:
+        return BfsResult(*_search.search(space, first, go_on))
+    successors = Successors(space)
+    parents: dict[Row, tuple[Row, int] | None] = {first: None}
+    covering = Covering(space, first) if space.reduced else None
+    level, depth, answered, expanded, size = [first], 0, first[ANSWERED], 0, 0
+
+    def result(end: int, last: tuple[Row, int] | None = None) -> BfsResult:
+        path = []
+        while last is not None:
+            path.append(last[1])
+            last = parents[last[0]]
+        return BfsResult(end, len(parents), depth, answered, size, path[::-1])
+
+    while True:
+        following = []
+        for row in level:
+            if expanded % EVERY == 0 and not go_on(len(parents), depth, size):
+                return result(STOPPED)
+            expanded += 1
+            if covering is not None and not covering.has(row):
+                continue
+            for position, (after, _) in enumerate(successors.of(row)):
+                if after is None:
+                    return result(FAILED, (row, position))
+                if after not in parents and (covering is None or covering.add(after)):
+                    parents[after] = (row, position)
+                    following.append(after)
+                    size += 200 + 8 * len(after)
+                    answered = max(answered, after[ANSWERED])
+                    if space.milestone and space.reached(after[ANSWERED], *after[NODES : NODES + space.nodes]):
+                        return result(REACHED, (row, position))
+        if not following:
+            return result(EXHAUSTED)
+        level, depth = following, depth + 1
+
+
+def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]]:
+    """The last state on a path that is not a violation, and all steps of the path."""
+    successors, steps = Successors(space), []
+    for position in path:
+        after, taken = next(islice(successors.of(row), position, None))
+        row = after or row
+        steps += taken
+    return row, steps
+
+
+class Means(NamedTuple):
+    """The timers and kills that a state has left, and its messages."""
+
+    timers: int
+    kills: int
+    messages: frozenset[int]
+
+    def covers(self, other: "Means") -> bool:
+        return self.timers >= other.timers and self.kills >= other.kills and self.messages >= other.messages
+
+
+class Covering:
+    """The states that no other state covers, where messages stay in the network.
+
+    A state covers another one if their nodes and judges are equal, and it has all messages of the other and at least
+    as many timers and kills left. It can then take every step that the other one can take.
+    """
+
+    def __init__(self, space: Space, first: Row) -> None:
+        self._network = space.network
+        self._lists: dict[Row, list[Means]] = {}
+        self.add(first)
+
+    def add(self, row: Row) -> bool:
+        """Returns whether the state is new. It then replaces the states that it covers."""
+        known, own = self._find(row)
+        if any(each.covers(own) for each in known):
+            return False
+        known[:] = [own, *(each for each in known if not own.covers(each))]
+        return True
+
+    def has(self, row: Row) -> bool:
+        """Whether the state was added, and has not been replaced."""
+        known, own = self._find(row)
+        return own in known
+
+    def _find(self, row: Row) -> tuple[list[Means], Means]:
+        known = self._lists.setdefault((row[OPERATIONS], *row[DUPLICATES : self._network]), [])
+        return known, Means(row[TIMERS], row[KILLS], frozenset(row[self._network :]))
+
+
+class Successors:
+    """Computes the states that follow a state."""
+
+    def __init__(self, space: Space) -> None:
+        self._space = space
+        self._killable = cache(space.killable)
+
+    def of(self, row: Row) -> Iterator[Successor]:
+        """The successors, always in the same order."""
+        space = self._space
+        killable = self._killable(*row[NODES : NODES + space.servers]) if row[KILLS] else 0
+        if row[STALLED]:
+            if killable >> row[STALLED] - 1 & 1:
+                yield from self._event(row, row[STALLED] - 1, RESTART)
+            return
+        head = space.network
+        for place in range(space.network, len(row)):
+            if space.rank(row[place]) != space.rank(row[head]):
+                head = place
+            if place == head or (space.fifo and not space.reliable):
+                yield from self._event(row, row[place] % space.nodes, RECEIVE, row[place], slice(head, place + 1))
+        for node in range(space.nodes):
+            yield from self._event(row, node, PROMPT)
+            if row[TIMERS]:
+                yield from self._event(row, node, FIRE)
+            if killable >> node & 1:
+                yield from self._event(row, node, RESTART)
+            if row[OPERATIONS] and 0 <= node - space.servers <= row[CLIENTS]:
+                yield from self._event(row, node, INVOKE, row[INVOKED])
+
+    def _event(self, row: Row, node: int, kind: int, argument: int = 0, gone: slice = slice(0)) -> Iterator[Successor]:
+        """The successors by one event, now and after a wait. A delivery removes the part `gone` of the row."""
+        space = self._space
+        for wait in (0, 1):
+            transitions = space.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)
+            for transition in transitions:
+                if transition.stalls and not row[KILLS]:
+                    continue
+                optional = kind != INVOKE and not wait and not space.fifo
+                if optional and self._same(row, node, transition) and not self._adds(row, transition):
+                    continue  # The state in which this event has not happened allows all the same traces.
+                after = list(row)
+                if not self._apply(after, node, transition):
+                    yield None, [transition.step]
+                    continue
+                self._count(after, node, kind, wait)
+                if kind == RECEIVE and row[DUPLICATES]:
+                    duplicated = after.copy()
+                    duplicated[DUPLICATES] -= 1
+                    yield self._sent(duplicated, node, transition)
+                if not space.lasting:
+                    del after[gone]
+                yield self._sent(after, node, transition)
+            if not row[WAITS] or not any(transition.timed for transition in transitions):
+                return
+
+    def _apply(self, row: list[int], node: int, transition: Transition) -> bool:
+        """Change the node and the judges. Returns False after a violation."""
+        row[NODES + node] = transition.state
+        row[ANSWERED] += transition.answers
+        row[STALLED] = node + 1 if transition.stalls else 0
+        inputs, judges = transition.inputs, NODES + self._space.nodes
+        for judge, seen in zip(inputs[::2], inputs[1::2], strict=True):
+            row[judges + judge] = self._space.judge(judge, row[judges + judge], seen)
+            if row[judges + judge] == BROKEN:
+                return False
+        return transition.state != BROKEN
+
+    def _count(self, row: list[int], node: int, kind: int, wait: int) -> None:
+        row[TIMERS] -= kind == FIRE
+        row[KILLS] -= kind == RESTART
+        row[WAITS] -= wait
+        row[CLOCK] += wait
+        if kind == INVOKE:
+            row[OPERATIONS] -= 1
+            row[INVOKED] += 1
+            row[CLIENTS] = max(row[CLIENTS], node - self._space.servers + 1)
+
+    def _sent(self, row: list[int], node: int, transition: Transition) -> Successor:
+        """Add the messages of the transition. With the reduction, then take the deliveries that only send messages.
+
+        Such a delivery disables no event and changes the effect of no event, so it need not be tried in other orders.
+        """
+        space, steps = self._space, [transition.step]
+        waiting = self._add(row, transition)
+        if space.reduced and not row[STALLED]:
+            waiting += [message for message in row[space.network :] if message % space.nodes == node]
+            while waiting and len(steps) <= MOST_EAGER:
+                message = waiting.pop()
+                receiver = message % space.nodes
+                for each in space.transitions(row[NODES + receiver], RECEIVE, message, row[CLOCK]):
+                    if self._adds(row, each) and self._same(row, receiver, each):
+                        waiting += self._add(row, each)
+                        steps.append(each.step)
+        return tuple(row), steps
+
+    def _same(self, row: Sequence[int], node: int, transition: Transition) -> bool:
+        """Whether the transition changes neither the node nor a judge."""
+        if transition.state != row[NODES + node] or transition.stalls:
+            return False
+        states, inputs = row[NODES + self._space.nodes :], transition.inputs
+        pairs = zip(inputs[::2], inputs[1::2], strict=True)
+        return all(self._space.judge(judge, states[judge], seen) == states[judge] for judge, seen in pairs)
+
+    def _is_new(self, row: Sequence[int], message: int) -> bool:
+        return not self._space.lasting or message not in row[self._space.network :]
+
+    def _adds(self, row: Sequence[int], transition: Transition) -> bool:
+        return any(self._is_new(row, message) for message in transition.sends)
+
+    def _add(self, row: list[int], transition: Transition) -> list[int]:
+        """Put the messages of the transition into the network. Returns those that were added."""
+        space, added = self._space, []
+        for message in transition.sends:
+            if self._is_new(row, message):
+                insort(row, message, space.network, key=space.rank)
+                added.append(message)
+        return added

@@ -1,0 +1,85 @@
+"""Decides linearizability event by event, with a state that can be part of the state of a search.
+
+This is just-in-time linearization (Lowe, "Testing for linearizability", 2017).
+"""
+
+from collections.abc import Hashable, Iterator
+from typing import NamedTuple
+
+from splitbrain.checkers.models.model import ANY, Model
+from splitbrain.checkers.models.values import canonical
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation
+
+from ..runtimes.actions import Completed
+
+
+class Configuration(NamedTuple):
+    """A possible state of an object, and the open operations that have taken effect, each with its output."""
+
+    state: Hashable
+    outputs: tuple[tuple[int, Hashable], ...]
+
+
+class Configurations:
+    """The open operations, and for each object the configurations that the answers so far allow."""
+
+    def __init__(self) -> None:
+        self.open: dict[int, Operation] = {}
+        self.objects: dict[Hashable, dict[Hashable, Configuration]] = {}
+
+    def copy(self) -> "Configurations":
+        """A copy that can be changed without changing this one."""
+        other = Configurations()
+        other.open, other.objects = dict(self.open), dict(self.objects)
+        return other
+
+    def key(self) -> Hashable:
+        """A value that is equal if the same answers are allowed from now on."""
+        possible = frozenset((name, frozenset(each)) for name, each in self.objects.items())
+        return frozenset(map(repr, self.open.values())), possible
+
+    def allows(self, model: Model, event: Invocation | Completed) -> bool:
+        """Record an event. Returns whether the history is still linearizable."""
+        number = event.operation
+        if isinstance(event, Invocation):
+            if event.f not in model.functions:
+                return True  # such as an order to a shard master, which the workload's checker leaves out too
+            self.open[number] = Operation(
+                index=number, process=event.process, f=event.f, key=event.key, input=event.input, call=number
+            )
+            return True
+        if event.outcome == "info" or number not in self.open:
+            return (
+                True  # An operation with an unknown outcome stays open, because it may take effect at any later time.
+            )
+        name = canonical(model.partition(self.open[number]))
+        before = list(self.objects[name].values()) if name in self.objects else [Configuration(model.initial, ())]
+        if event.outcome == "fail":
+            after = [each for each in before if number not in dict(each.outputs)]
+        else:
+            after = list(self._linearized(model, name, before, event))
+        del self.open[number]
+        self.objects[name] = {canonical(tuple(each)): each for each in after}
+        return bool(after)
+
+    def _linearized(
+        self, model: Model, name: Hashable, waiting: list[Configuration], answer: Completed
+    ) -> Iterator[Configuration]:
+        """Let open operations take effect in every order, up to the one that was answered."""
+        concurrent = [each for each in self.open.values() if canonical(model.partition(each)) == name]
+        seen = set()
+        while waiting:
+            state, outputs = waiting.pop()
+            done = dict(outputs)
+            if answer.operation in done:
+                allowed = done.pop(answer.operation)
+                if allowed is ANY or model.agrees(answer.output, allowed):
+                    yield Configuration(state, tuple(done.items()))
+                continue
+            for operation in concurrent:
+                for output, following in () if operation.index in done else model.step(state, operation):
+                    reached = (following, tuple(sorted((*outputs, (operation.index, output)))))
+                    if (key := canonical(reached)) not in seen:
+                        seen.add(key)
+                        waiting.append(Configuration(*reached))

@@ -1,0 +1,163 @@
+"""Runs the nodes of a problem move by move, checks the goals after each move, and records the trace."""
+
+from collections.abc import Iterable
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.system import Monitor
+
+from ..definition.generators import Request
+from ..definition.moves import Move
+from ..runtimes.actions import Completed, InvariantBroken
+from ..runtimes.nodes.host import Host
+from ..runtimes.nodes.links import Link, NetworkProfile
+from ..runtimes.simulated.log import EventLog
+from ..runtimes.simulated.steering import Envelope, Steering
+from .configurations import Configurations
+from .problem import LINEARIZABLE, Problem
+
+CRASH: Final = "crash"
+
+
+class Step(NamedTuple):
+    """A move, with the request that it invokes or the message that it delivers."""
+
+    move: Move
+    request: Request | None = None
+    envelope: Envelope | None = None
+
+
+class Execution:
+    """The nodes of a problem, just started. `failure` names the goal that a step has broken, or is CRASH, or ""."""
+
+    def __init__(self, problem: Problem) -> None:
+        self.problem = problem
+        self.simulator, self.hosts = started(problem, problem.monitors)
+        self.steps: list[Step] = []
+        self.failure = ""
+        self.punctual = True
+        """Whether no timer has fired before its deadline."""
+        self.invoked = 0
+        self.answered = 0
+        self.answers: dict[int, Completed] = {}
+        """The answers to operations, by the number of their step."""
+        self.configurations = Configurations()
+        self._judge()
+
+    def take(self, step: Step) -> None:
+        """Take a step that is possible now. The recorded step has the numbers that the handler drew."""
+        simulator, move = self.simulator, step.move
+        op = None if step.request is None else invocation(step.request, self.invoked, move.node)
+        if op is not None:
+            self.invoked += 1
+            self._check(op)
+        self.punctual &= move.clock >= self._earliest(move)
+        try:
+            perform(simulator, self.hosts[move.node], move, step.envelope or op)
+        except ContractError:
+            self.failure = CRASH
+        if simulator.draws.taken or move.draws or move.stalls:
+            draws = tuple([result for result, _ in simulator.draws.taken])
+            step = step._replace(move=replace(move, draws=draws, stalls=move.node in simulator.stalled))
+        self.steps.append(step)
+        if simulator.reports:
+            self._judge()
+
+    def may_kill(self, name: str) -> bool:
+        """Whether the fault model allows a restart of the server now."""
+        problem = self.problem
+        return problem.may_kill({each: problem.excerpt(self.hosts[each].node) for each in problem.servers}, name)
+
+    def repeat(self, steps: Iterable[tuple[int, Step]], *, punctual: bool) -> "Execution":
+        """Take the numbered steps of another execution, up to a failure. Steps that are not possible are left out.
+
+        If `punctual`, the clocks advance to the deadline of each timer that fires.
+        """
+        numbers = {0: 0}
+        for number, step in steps:
+            if self.failure:
+                break
+            if possible := self._adapted(step, numbers.get(step.move.sent, -1)):
+                if punctual and (earliest := self._earliest(possible.move)) > possible.move.clock:
+                    possible = possible._replace(move=replace(possible.move, clock=earliest))
+                self.take(possible)
+                numbers[number] = len(self.steps)
+        return self
+
+    def _earliest(self, move: Move) -> int:
+        now = self.simulator.clock.shows
+        return max(now, self.simulator.alarms[move.node, move.subject][1]) if move.verb == "fires" else now
+
+    def _adapted(self, step: Step, sent: int) -> Step | None:
+        """The step as it can be taken here. If its message was not sent, the newest one of the same class arrives."""
+        move, simulator = step.move, self.simulator
+        host = self.hosts[move.node]
+        if move.verb == "restarts":
+            return Step(replace(move, keeps=min(move.keeps, host.disk.unsynced))) if self.may_kill(host.name) else None
+        if host.name in simulator.stalled:
+            return None
+        if move.verb == "invokes":
+            return step if host.open is None else None
+        if move.verb == "fires":
+            return step if move.subject in simulator.may_fire(host) else None
+        envelope = simulator.envelope_of(replace(move, sent=sent))
+        if envelope is None or (envelope.delivered and not self.problem.duplicates):
+            link = self.hosts[move.src].links[move.node]
+            waiting = (each for each in simulator.sent[:-60:-1] if each.link is link and not each.delivered)
+            alike = (each for each in waiting if type(each.message).__name__ == move.subject)
+            envelope = next(filter(simulator.may_arrive, alike), None)
+        return None if envelope is None else Step(replace(move, sent=envelope.step, nth=envelope.nth), None, envelope)
+
+    def _judge(self) -> None:
+        for report in self.simulator.reports:
+            if isinstance(report, InvariantBroken):
+                self.failure = self.failure or report.monitor
+            elif isinstance(report, Completed):
+                self.answered += report.outcome == "ok"
+                self.answers[len(self.steps)] = report
+                self._check(report)
+        self.simulator.reports.clear()
+
+    def _check(self, event: Invocation | Completed) -> None:
+        if self.problem.model is not None and not self.configurations.allows(self.problem.model, event):
+            self.failure = self.failure or LINEARIZABLE
+
+
+def started(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steering, dict[str, Host]]:
+    """A steered simulator with all nodes of the problem. Raises ContractError if a node does not start."""
+    hosts: dict[str, Host] = {}
+    deployment, faults = problem.deployment, problem.faults
+    simulator = Steering(hosts, 0, network=NetworkProfile(), monitors=monitors, log=EventLog(False), pickle_nodes=False)
+    for name in problem.names:
+        make = deployment.servers.get(name, deployment.client)
+        host = hosts[name] = Host(name, make, problem.test.seed, simulator, name not in deployment.servers)
+        host.links = {dst: Link(name, dst, ordered=faults.fifo, reliable=faults.reliable) for dst in problem.names}
+        simulator.start(host.name)
+    simulator.take_over()
+    return simulator, hosts
+
+
+def perform(simulator: Steering, host: Host, move: Move, subject: Envelope | Invocation | None) -> None:
+    """Run the handler of a move. Raises ContractError if the handler raises."""
+    simulator.begin(move)
+    if isinstance(subject, Envelope):
+        simulator.receive(subject)
+    elif subject is not None:
+        simulator.invoke(host, subject)
+    elif move.verb == "fires":
+        simulator.fire(host, move.subject)
+    else:
+        simulator.kill(host.name)
+        simulator.start(host.name)
+    for report in simulator.reports:
+        if isinstance(report, Completed) and report.outcome == "info":
+            simulator.discard(host)  # as the runner does
+
+
+def invocation(request: Request, number: int, client: str) -> Invocation:
+    """The request as the operation with this number."""
+    f, key, given = request.f, request.key, request.input
+    return Invocation(operation=number, process=int(client[1:]), f=f, key=key, input=given, time=0, node=client)

@@ -1,0 +1,297 @@
+"""One exploration from end to end: staged goals, breadth-first searches, random walks, and shortening."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import count
+from time import process_time
+from typing import Final, Literal
+
+from msgspec import structs
+
+from splitbrain.errors import UsageError
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import stream
+
+from ..runtimes.nodes.determinism_guard import Guard
+from ..runtimes.simulated.shared_state import Shared
+from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, BfsResult, follow, search
+from .execution import Execution, Step
+from .milestones import milestone
+from .problem import Bounds, Problem
+from .random_walks import Walk
+from .shrinking import shortened
+from .space import ANSWERED, CLOCK, NODES, Row, Space
+
+Verdict = Literal["found", "exhausted", "vacuous", "out of time", "out of memory", "interrupted"]
+
+BREADTH_SHARE: Final = 0.1
+"""The part of the time that goes to breadth-first searches if walks follow."""
+MANY: Final = 3_000_000
+"""After this many states, a search tries to prove its bounds by a search with any number of duplicates."""
+LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
+"""The numbers of steps of walks, which are used in turn."""
+
+
+@dataclass(frozen=True)
+class Strategy:
+    """How to explore. Without `bounds`, the breadth-first search raises its bounds step by step, and walks have none.
+
+    `first` are staged goals. `seconds` is processor time, `memory` is in bytes, and `wait` in nanoseconds. `walks` is
+    their maximum number (None: no limit); every third walk uses the `larger` problem if there is one. A trace that was
+    found is shortened for `polish` more seconds at most. `many` is as MANY.
+    """
+
+    bounds: Bounds | None = None
+    breadth: bool = True
+    walks: int | None = None
+    first: Sequence[str] = ()
+    seconds: float = 60
+    memory: int = 4 << 30
+    wait: int = 100 * MILLISECOND
+    seed: int = 0
+    larger: Problem | None = None
+    polish: float = 10
+    reduce: bool = True
+    many: int = MANY
+    native: bool = NATIVE
+
+
+@dataclass
+class Explored:
+    """The result of an exploration. `searches` are the breadth-first searches after the staged goals.
+
+    `failed` is the trace that was found, and no shorter one exists within the bounds `shortest` (None: not known).
+    `staged` is the number of steps that reached the staged goals, and `unreached` a staged goal that was not reached.
+    """
+
+    verdict: Verdict = "out of time"
+    searches: list[tuple[Bounds, BfsResult]] = field(default_factory=list)
+    walks: int = 0
+    steps: int = 0
+    answered: int = 0
+    failed: Execution | None = None
+    shortest: Bounds | None = None
+    staged: int = 0
+    unreached: str = ""
+    seconds: float = 0.0
+    progress: str = ""
+    """The last report of progress."""
+
+
+def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambda _: None) -> Explored:
+    """Search for a trace that breaks a goal. `say` gets the progress in words. Ctrl-C ends the search with a result.
+
+    Raises UsageError for bounds beyond the fault model, and ContractError if the nodes do not start or share memory.
+    """
+    name, bounds = problem.test.system, plan.bounds or Bounds()
+    if bounds.kills and not problem.mortal:
+        raise UsageError(f"the fault model of {name} does not allow kills: use --kills 0")
+    if bounds.duplicates != 0 and not problem.duplicates:
+        raise UsageError(f"the fault model of {name} does not allow duplicate messages: use --duplicates 0")
+    makers = [*problem.deployment.servers.values(), problem.deployment.client]
+    begun = process_time()
+    with rare_collections():
+        with Guard():
+            exploration = _Exploration(problem, plan, say)
+        shared = Shared(makers, [make() for make in makers], trusted=[__name__.partition(".")[0]])
+        try:
+            with Guard():
+                exploration.run()
+        except KeyboardInterrupt:
+            exploration.result.verdict = "interrupted"
+        except MemoryError:
+            exploration.result.verdict = "out of memory"
+        shared.check()
+    result = exploration.result
+    return replace(result, verdict="found" if result.failed else result.verdict, seconds=process_time() - begun)
+
+
+class _Exploration:
+    def __init__(self, problem: Problem, plan: Strategy, say: Callable[[str], None]) -> None:
+        self.result = Explored()
+        self._problem, self._plan, self._listener = problem, plan, say
+        self._end = process_time() + plan.seconds
+        self._space = Space(problem, plan.wait)
+        self._prefix: list[Step] = []
+        self._row: Row = ()
+        self._wider: tuple[Bounds, BfsResult] | None = None
+
+    def run(self) -> None:
+        plan, result = self._plan, self.result
+        if (started := Execution(self._problem)).failure:
+            result.failed = started
+            return
+        self._row = self._space.first()
+        if not all(map(self._reach, plan.first)):
+            return
+        if plan.breadth:
+            self._breadth_first()
+        if not result.failed and plan.walks != 0 and result.verdict not in ("exhausted", "vacuous"):
+            result.verdict = "out of time"
+            self._walk()
+        if result.failed and not result.shortest and plan.polish:
+            self._polish(result.failed)
+
+    def _say(self, words: str) -> None:
+        self.result.progress = words
+        self._listener(words)
+
+    def _reach(self, goal: str) -> bool:
+        """Go on from the nearest state in which a staged goal holds. Returns whether there is one."""
+        space = self._space
+        space.milestone, self.result.unreached = milestone(goal), goal
+        if not space.reached(self._row[ANSWERED], *self._row[NODES : NODES + space.nodes]):
+            for most in count():
+                bounds = Bounds(operations=most, timers=most, waits=most // 2)
+                searched = self._search(bounds, self._end)
+                if searched.end == REACHED:
+                    break
+                if searched.end != EXHAUSTED:
+                    return False
+            self._row, steps = follow(space, self._first(bounds), searched.path)
+            self._prefix += steps
+        space.milestone, self.result.unreached, self.result.staged = None, "", len(self._prefix)
+        return True
+
+    def _breadth_first(self) -> None:
+        plan, result = self._plan, self.result
+        share = plan.seconds * BREADTH_SHARE
+        end = self._end if plan.walks == 0 else min(self._end, process_time() + share)
+        too_large: list[Bounds] = []
+        for bounds in [plan.bounds] if plan.bounds else _ladder(self._problem):
+            if any(map(bounds.includes, too_large)):
+                continue
+            searched = self._search(
+                bounds, end if plan.bounds or plan.walks == 0 else min(end, process_time() + share / 4)
+            )
+            if self._is_proved:
+                assert self._wider is not None
+                bounds, searched = self._wider
+            result.searches.append((bounds, searched))
+            if plan.bounds and searched.end == EXHAUSTED:
+                result.verdict = "exhausted" if searched.answered else "vacuous"
+            if result.failed or process_time() >= end:
+                return
+            if searched.end == STOPPED:
+                too_large.append(bounds)
+
+    def _search(self, bounds: Bounds, end: float) -> BfsResult:
+        """Search within the bounds until the processor time `end`, and record a failing trace."""
+        space, plan, result = self._space, self._plan, self.result
+        space.lasting = bounds.duplicates is None
+        space.reduced = space.lasting and plan.reduce and not result.failed
+        may_widen = bounds is plan.bounds and plan.reduce and self._problem.duplicates
+        may_widen = may_widen and not space.lasting and not result.failed
+        label = f"first {result.unreached}" if result.unreached else str(bounds)
+
+        def go_on(states: int, depth: int, size: int) -> bool:
+            self._say(f"{label}: {states:,} states, depth {depth}")
+            full = size + space.size > plan.memory
+            result.verdict = "out of memory" if full else "out of time"
+            deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
+            if may_widen and states >= plan.many and self._wider is None and not full:
+                self._widen(bounds, end - (end - process_time()) / 4, plan.memory - size)
+            return not full and not deep and not self._is_proved and process_time() < end
+
+        searched = search(space, self._first(bounds), go_on, native=plan.native)
+        if searched.end == FAILED:
+            failed = self._execute([*self._prefix, *follow(space, self._first(bounds), searched.path)[1]])
+            if not failed.failure:
+                raise self._unrepeatable()
+            timed = Execution(self._problem).repeat(enumerate(failed.steps, 1), punctual=True)
+            failed = timed if timed.failure == failed.failure else failed
+            if not result.failed or _cost(failed) <= _cost(result.failed):
+                result.failed, result.shortest = failed, None if space.reduced else bounds
+        return searched
+
+    def _widen(self, bounds: Bounds, end: float, memory: int) -> None:
+        """Search with any number of duplicates. That includes the bounds, and its reductions often leave fewer states.
+
+        A violation there does not count, because it may need more duplicates than the bounds allow.
+        """
+        space, wider = self._space, replace(bounds, duplicates=None)
+
+        def go_on(states: int, depth: int, size: int) -> bool:
+            self._say(f"{wider}: {states:,} states, depth {depth}")
+            return size + space.size <= memory and process_time() < end
+
+        space.lasting = space.reduced = True
+        self._wider = wider, search(space, self._first(wider), go_on, native=self._plan.native)
+        space.lasting = space.reduced = False
+
+    @property
+    def _is_proved(self) -> bool:
+        return self._wider is not None and self._wider[1].end == EXHAUSTED
+
+    def _first(self, bounds: Bounds) -> Row:
+        return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits, *self._row[CLOCK:]
+
+    def _execute(self, steps: Sequence[Step]) -> Execution:
+        """Take steps of the search, which knows a message only by its content, on nodes that were never copied."""
+        execution, number_of = Execution(self._problem), self._space.number_of
+        for move, request, envelope in steps:
+            if envelope is not None:
+                equal = [each for each in execution.simulator.sent if number_of(each) == number_of(envelope)]
+                envelope = min(
+                    filter(execution.simulator.may_arrive, equal), key=lambda each: each.delivered, default=None
+                )
+                if envelope is None:
+                    raise self._unrepeatable()
+                move = structs.replace(move, sent=envelope.step, nth=envelope.nth)
+            elif move.verb == "fires" and move.subject not in execution.hosts[move.node].timers:
+                raise self._unrepeatable()
+            execution.take(Step(move, request, envelope))
+        return execution
+
+    def _unrepeatable(self) -> UsageError:
+        return UsageError(
+            f"copies of the nodes of {self._problem.test.system} behave differently from the originals: "
+            "keep all state in attributes of the node, and do not depend on `is` or on the order of a set"
+        )
+
+    def _walk(self) -> None:
+        plan, result = self._plan, self.result
+        while result.walks != plan.walks and process_time() < self._end:
+            random = stream(plan.seed, "walk", str(result.walks))
+            larger = plan.larger if random.random() < 1 / 3 and not self._prefix else None
+            execution = Execution(larger) if larger else self._execute(self._prefix)
+            Walk(execution, random, plan.bounds).run(LENGTHS[result.walks % len(LENGTHS)])
+            result.walks += 1
+            result.steps += len(execution.steps)
+            result.answered += execution.answered
+            if execution.failure:
+                result.failed = execution
+                return
+            self._say(f"{result.walks:,} random walks, {result.steps:,} steps")
+
+    def _polish(self, failed: Execution) -> None:
+        """Leave steps out, then search for the shortest trace with no more faults than are left."""
+        plan = self._plan
+        self._say(f"shrinking a failing trace of {len(failed.steps):,} steps")
+        end = process_time() + plan.polish
+        self.result.failed = failed = shortened(failed, lambda: process_time() < end)
+        if plan.breadth and failed.problem is self._problem:
+            self._search(plan.bounds or _used(failed), min(end, process_time() + plan.polish / 4))
+
+
+def _ladder(problem: Problem) -> Iterator[Bounds]:
+    """Growing bounds. Each kind of fault is tried alone before all are combined."""
+    for size in range(1, 250):
+        faults = (size + 2) // 3
+        plain = Bounds(operations=(size + 1) // 2, timers=size // 2 + 1)
+        kills, duplicates = faults * bool(problem.mortal), faults * problem.duplicates
+        everything = replace(plain, kills=kills, duplicates=duplicates, waits=faults)
+        yield from dict.fromkeys(
+            (plain, replace(plain, duplicates=duplicates), replace(plain, kills=kills), everything)
+        )
+
+
+def _cost(execution: Execution) -> tuple[bool, int]:
+    return not execution.punctual, len(execution.steps)
+
+
+def _used(execution: Execution) -> Bounds:
+    verbs = [step.move.verb for step in execution.steps]
+    duplicates = verbs.count("receives") - len({step.envelope for step in execution.steps} - {None})
+    return Bounds(verbs.count("invokes"), verbs.count("fires"), verbs.count("restarts"), duplicates)

@@ -1,0 +1,153 @@
+"""Numbers the states of single nodes, and runs a handler on a copy of such a state."""
+
+import pickle
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from random import Random
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.node import Node
+from splitbrain.systems.storage import Disk
+
+from ..definition.moves import Move
+from ..runtimes.actions import Completed
+from ..runtimes.nodes.host import Host, Part, nested
+from ..runtimes.simulated.steering import FRACTIONS, Envelope
+from .execution import perform, started
+from .fingerprints import fingerprint, pickled
+from .problem import Problem
+
+FEW: Final = 8
+"""All results of a draw are tried if it has at most this many."""
+
+
+class NodeState(NamedTuple):
+    """A node between two events. `memory` is the pickled node with the name, delay and arguments of each timer.
+
+    `next_timers` are the names and delays of the timers that can fire next.
+    """
+
+    name: str
+    memory: bytes
+    disk: Disk
+    epoch: int
+    open: int | None
+    next_timers: tuple[tuple[str, int], ...]
+
+
+class Handled(NamedTuple):
+    """The result of a handler. `state` is None if it raised; `timed` is whether it read the clock."""
+
+    move: Move
+    state: int | None
+    sent: tuple[Envelope, ...]
+    answer: Completed | None
+    timed: bool
+
+
+class NodeStates:
+    """All states of nodes that a search has met, by number. `size` estimates their memory in bytes."""
+
+    def __init__(self, problem: Problem) -> None:
+        self.states: list[NodeState] = []
+        self.size = 0
+        self.node = lru_cache(20_000)(self._node)
+        self._simulator, self._hosts = started(problem, ())
+        self._numbers: dict[object, int] = {}
+        self._fingerprints: dict[bytes, bytes] = {}
+        self._only_delays: dict[int, bool] = {}
+        self.first = tuple(map(self._number, self._hosts.values()))
+        self.first_sent = tuple(self._simulator.sent)
+
+    def handle(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Iterator[Handled]:
+        """Run the handler once for each result of its random draws, and once more if a kill can split its writes."""
+        waiting: list[tuple[int, ...]] = [()]
+        while waiting:
+            drawn = replace(move, draws=waiting.pop())
+            host = self._run(state, drawn, subject)
+            further = self._simulator.draws.taken[len(drawn.draws) :]
+            if not all(self._only_delays.get(n) for _, n in further):
+                results = self._results(state, drawn, subject, further[0][1])
+                waiting += [(*drawn.draws, result) for result in reversed(results)]
+                continue
+            before = self.states[state].disk
+            synced = 0 if host is None else host.disk.writes - host.disk.unsynced - (before.writes - before.unsynced)
+            yield self._handled(drawn, host)
+            if host is not None and not host.is_client and synced > 1 and move.verb != "restarts":
+                stalling = replace(drawn, stalls=True)
+                yield self._handled(stalling, self._run(state, stalling, subject))
+
+    def _node(self, state: int) -> Node:
+        node: Node = pickle.loads(self.states[state].memory)[0]
+        return node
+
+    def _results(self, state: int, move: Move, subject: Envelope | Invocation | None, n: int) -> Sequence[int]:
+        """The results that are tried for the next draw of a number below n."""
+        if n <= FEW:
+            return range(n)
+        if n <= FRACTIONS:
+            return 0, n - 1
+        if n not in self._only_delays:
+            effects = set()
+            for result in (0, n - 1):
+                host = self._run(state, replace(move, draws=(*move.draws, result)), subject)
+                sent = [(each.link.dst, each.message) for each in self._simulator.sent]
+                effects.add(host and fingerprint((host.node, host.disk.visible, sent)))
+            self._only_delays[n] = len(effects) == 1
+        # A large number that the node keeps or sends is probably an identifier, and must differ from others.
+        return [
+            0 if self._only_delays[n] else Random(f"{state} {move} {subject is None or _content(subject)}").randrange(n)
+        ]
+
+    def _run(self, state: int, move: Move, subject: Envelope | Invocation | None) -> Host | None:
+        """The host after the handler, or None if the handler raised."""
+        simulator, known = self._simulator, self.states[state]
+        host = self._hosts[known.name]
+        simulator.forget()
+        host.stop()
+        host.lines.clear()
+        host.blocked, host.epoch, host.open, host.disk = False, known.epoch, known.open, known.disk.copy()
+        node, timers = pickle.loads(known.memory)
+        host.parts = {path: Part(host, path, each) for path, each in nested("", node)}
+        for key, delay, arguments in timers:
+            path, _, name = key.rpartition("/")
+            host.parts[path].context.set_timer(name, delay, *arguments)
+            simulator.alarms[host.name, key] = (delay, 0)
+        host.outputs.clear()
+        try:
+            perform(simulator, host, move, subject)
+        except ContractError:
+            return None
+        return host
+
+    def _handled(self, move: Move, host: Host | None) -> Handled:
+        simulator = self._simulator
+        answer = next((report for report in simulator.reports if isinstance(report, Completed)), None)
+        state = None if host is None else self._number(host)
+        return Handled(move, state, tuple(simulator.sent), answer, simulator.clock.read)
+
+    def _number(self, host: Host) -> int:
+        simulator, name = self._simulator, host.name
+        if name in simulator.stalled:
+            host.timers.clear()
+        in_order = sorted(host.timers.items(), key=lambda timer: timer[1][0])
+        whole: Any = (host.node, [(key, simulator.alarms[name, key][0], timer[3]) for key, timer in in_order])
+        memory = pickled(whole, name)
+        if memory not in self._fingerprints:
+            self._fingerprints[memory] = fingerprint(whole)
+            self.size += len(memory) + 200
+        key = (name, self._fingerprints[memory], repr(host.disk), host.epoch, host.open)
+        if key not in self._numbers:
+            self._numbers[key] = len(self.states)
+            timers = tuple((timer, simulator.alarms[name, timer][0]) for timer in simulator.may_fire(host))
+            self.states.append(NodeState(name, memory, host.disk, host.epoch, host.open, timers))
+            self.size += 1500
+        return self._numbers[key]
+
+
+def _content(subject: Envelope | Invocation) -> object:
+    return subject.message if isinstance(subject, Envelope) else subject

@@ -1,0 +1,137 @@
+"""The input of a search: the nodes, the operations that clients may request, the goals, and the bounds."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from splitbrain.checkers.checker import StreamedChecker
+from splitbrain.checkers.models.model import Model
+from splitbrain.errors import UsageError
+from splitbrain.histories.value import to_key, to_value
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import stream
+
+from ..definition.catalogue import is_solution
+from ..definition.generators import Context, Request
+from ..definition.test import Test
+from ..definition.workload import Calls
+from ..runner.preparation import deploy, resolve
+from ..runtimes.registry import kind_of
+
+LINEARIZABLE: Final = "linearizable"
+INVARIANTS: Final = "invariants"
+MOST_NODES: Final = 30
+
+
+@dataclass(frozen=True)
+class Bounds:
+    """The maximum number of each kind of event in a trace. `duplicates` None: every message may arrive again and again.
+
+    A wait advances all clocks. Timers without a delay are not counted.
+    """
+
+    operations: int = 1
+    timers: int = 1
+    kills: int = 0
+    duplicates: int | None = 0
+    waits: int = 0
+
+    def includes(self, other: "Bounds") -> bool:
+        """Whether every trace within the other bounds is within these."""
+        pairs = zip(vars(self).values(), vars(other).values(), strict=True)
+        return all(mine is None or (theirs is not None and theirs <= mine) for mine, theirs in pairs)
+
+    def __str__(self) -> str:
+        return ", ".join(
+            f"any number of {name}" if count is None else f"{count} {name[:-1] if count == 1 else name}"
+            for name, count in vars(self).items()
+        )
+
+
+class Problem:
+    """A test prepared for a search. `goals` are checked (default: all), and clients request `kinds` (default: all).
+
+    Raises UsageError if the system cannot be explored, or has no such goal or kind of operation.
+    """
+
+    def __init__(self, test: Test, goals: Collection[str] = (), kinds: Collection[str] = ()) -> None:
+        self.test, self.goals, self.kinds = test, goals, kinds
+        self.system, workload = resolve(test)
+        self.deployment = deploy(self.system, test)
+        if kind_of(self.system, test).inspect is None or self.deployment.platform:
+            commands = (
+                "`splitbrain lab search`" if is_solution(test.system) else "`splitbrain run` or `splitbrain campaign`"
+            )
+            raise UsageError(
+                f"{test.system} does not run as splitbrain.Node objects here, so its state cannot be copied: "
+                f"test it with {commands}"
+            )
+        self.servers = tuple(self.deployment.servers)
+        self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
+        if len(self.names) > MOST_NODES:
+            raise UsageError(
+                f"explore supports at most {MOST_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
+            )
+        models = [
+            getattr(each, "model" if each.name == LINEARIZABLE else "as_model", None) for each in workload.checkers
+        ]
+        self._choose_goals(next((model for model in models if isinstance(model, Model)), None))
+        streams = any(isinstance(checker, StreamedChecker) for checker in workload.checkers)
+        self.stops = self.monitors == self.system.monitors and (streams or bool(self.monitors))
+        """Whether a run can stop at the first violation without missing a goal."""
+        self.faults = self.system.fault_model.among(self.deployment.groups)
+        tolerances = {name: self.faults.tolerance(group) for name, group in self.deployment.groups.items()}
+        self.mortal = tuple(name for name in self.servers if tolerances[name].kill)
+        careful = self.faults.fifo or self.faults.reliable
+        self.duplicates = not careful and all(each.cut for each in tolerances.values())
+        """Whether the fault model lets a message arrive twice."""
+        self._calls, trial = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
+        self._unprobed = {each.f for each in self._sample(trial)} - {probe().f for probe in trial.probes}
+        self._choices: list[tuple[Request, ...]] = []
+        self.choices(0)
+
+    @property
+    def checked(self) -> tuple[str, ...]:
+        """The names of the goals."""
+        return (*([LINEARIZABLE] if self.model else []), *(monitor.name for monitor in self.monitors))
+
+    def choices(self, number: int) -> tuple[Request, ...]:
+        """The requests that the operation with this number can be: one of each kind that the workload has."""
+        while len(self._choices) <= number:
+            drawn = [probe() for probe in self._calls.probes]
+            if self._unprobed:
+                drawn += [each for each in self._sample(self._calls) if each.f in self._unprobed]
+            by_kind = {each.f: Request(each.f, to_key(each.key), to_value(each.input)) for each in drawn}
+            if not self._choices and (unknown := sorted({*self.kinds} - {*by_kind})):
+                raise UsageError(f"the workload has no operation {unknown[0]}: choose from {', '.join(by_kind)}")
+            self._choices.append(tuple(each for f, each in by_kind.items() if not self.kinds or f in self.kinds))
+        return self._choices[number]
+
+    def excerpt(self, node: Node) -> object:
+        """The part of a server's state that decides whether servers may be killed."""
+        return node if self.faults.excerpt is None else self.faults.excerpt(node)
+
+    def may_kill(self, excerpts: Mapping[str, object], name: str) -> bool:
+        """Whether the system promises to survive a restart of this server now."""
+        return name in self.mortal and (self.faults.spare is None or self.faults.spare(excerpts, name))
+
+    def _sample(self, calls: Calls) -> list[Request]:
+        """Enough requests of the workload to have its rare kinds too."""
+        threads = tuple(range(self.test.clients))
+        steps = [calls.faults.next(Context(0, threads, threads)) for _ in range(200)]
+        return [step for step in steps if isinstance(step, Request)]
+
+    def _choose_goals(self, model: Model | None) -> None:
+        monitors, test = self.system.monitors, self.test
+        known = [LINEARIZABLE] * bool(model) + [INVARIANTS] * bool(monitors) + [each.name for each in monitors]
+        if not known:
+            raise UsageError(
+                f"{test.system} has no invariants, and the workload {test.workload} has no linearizability checker: "
+                "add a monitor to the system, or choose another --workload"
+            )
+        for goal in self.goals:
+            if goal not in known:
+                raise UsageError(f"{test.system} has no property {goal!r}: choose from {', '.join(known)}")
+        goals = self.goals or known
+        self.model = model if LINEARIZABLE in goals else None
+        self.monitors = tuple(each for each in monitors if INVARIANTS in goals or each.name in goals)

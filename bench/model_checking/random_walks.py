@@ -1,0 +1,147 @@
+"""Random walks, which find failures that lie too deep for the breadth-first search.
+
+Each walk draws its own mix of faults (Groce et al., "Swarm testing", 2012). A timer never fires before its deadline, so
+a walk is a possible run also for systems that rely on their clocks.
+"""
+
+from collections import Counter
+from math import inf
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+
+from ..definition.moves import Move
+from ..runtimes.simulated.steering import Envelope
+from .execution import Execution, Step
+from .problem import Bounds
+
+MOST_OPEN: Final = 7
+"""A walk invokes nothing while this many operations are open, because each doubles the checker's work."""
+
+
+class Walk:
+    """Continues an execution with random steps, within the bounds if there are any."""
+
+    def __init__(self, execution: Execution, random: Random, bounds: Bounds | None = None) -> None:
+        self._execution, self._simulator, self._problem = execution, execution.simulator, execution.problem
+        self._random = random
+        limits = vars(bounds) if bounds else {}
+        self._most: dict[str, int] = {name: most for name, most in limits.items() if most is not None}
+        self._used: Counter[str] = Counter()
+        self._clock = self._simulator.clock.shows
+        self._seen = 0
+        self._arriving: list[Envelope] = []
+        self._delayed: list[Envelope] = []
+        self._cut: set[tuple[str, str]] = set()
+        self._simulator.draws.choose = random.randrange
+        # The probability of each kind of disturbance in a step.
+        self._invokes = random.choice((0.03, 0.1, 0.5))
+        self._delays = random.choice((0, 0.02, 0.1, 0.25))
+        self._duplicates = random.choice((0, 0.02, 0.15)) * self._problem.duplicates
+        self._returns = random.choice((0.005, 0.03, 0.1))
+        self._timers = random.choice((0, 0.02, 0.1))
+        self._overtakes = random.choice((0, 0, 0.15, 0.6))
+        self._kills = random.choice((0, 0, 0.004, 0.03)) * bool(self._problem.mortal)
+        self._partitions = random.choice((0, 0.004, 0.012, 0.04))
+
+    def run(self, length: int) -> None:
+        """Take at most this many steps. Ends at a failure, and when nothing can happen any more."""
+        chance, execution = self._random.random, self._execution
+        for _ in range(length):
+            if execution.failure:
+                return
+            if chance() < self._partitions:
+                self._partition()
+            self._sort_new_messages()
+            step = (
+                ((self._simulator.stalled or chance() < self._kills) and self._restart())
+                or (chance() < self._invokes and self._invoke())
+                or (chance() < self._timers and self._fire())
+                or (chance() < self._returns and self._receive(self._delayed))
+                or self._receive(self._arriving)
+                or self._fire()
+                or self._invoke()
+                or self._receive(self._delayed)
+            )
+            if not step or (self._simulator.stalled and step.move.verb != "restarts"):
+                return
+            execution.take(step)
+
+    def _spend(self, name: str) -> bool:
+        self._used[name] += 1
+        return self._used[name] <= self._most.get(name, inf)
+
+    def _partition(self) -> None:
+        """Delay the messages of other links from now on. Most often a leader is separated from the other servers."""
+        random, problem, hosts = self._random, self._problem, self._execution.hosts
+        leaders = [name for name in problem.servers if hosts[name].believes() in PRIMARY_ROLES]
+        side = {random.choice(leaders if leaders and random.random() < 0.7 else problem.servers)}
+        if random.random() < 0.3:
+            side.add(random.choice(problem.servers))
+        others = [name for name in problem.names if name in problem.servers or random.random() < 0.3]
+        self._cut = {(a, b) for a in side for b in others if b not in side} if random.random() < 0.8 else set()
+        if random.random() < 0.8:
+            self._cut |= {(b, a) for a, b in self._cut}
+
+    def _sort_new_messages(self) -> None:
+        sent = self._simulator.sent
+        for envelope in sent[self._seen :]:
+            late = (envelope.link.src, envelope.link.dst) in self._cut or self._random.random() < self._delays
+            (self._delayed if late and not envelope.link.reliable else self._arriving).append(envelope)
+        self._seen = len(sent)
+
+    def _receive(self, envelopes: list[Envelope]) -> Step | None:
+        chance = self._random.random
+        while envelopes:
+            place = -1 - int(len(envelopes) * chance() ** (2 if envelopes is self._delayed else 1))
+            link = envelopes[place].link
+            if link.ordered:
+                place = next(place for place, each in enumerate(envelopes) if each.link is link)
+            envelope = envelopes.pop(place)
+            if envelope.delivered and not (self._problem.duplicates and self._spend("duplicates")):
+                continue
+            if link.ordered and not self._simulator.may_arrive(envelope):
+                continue
+            if chance() < self._duplicates:
+                (self._delayed if chance() < 0.6 else self._arriving).append(envelope)
+            stalls = chance() < self._kills and self._execution.may_kill(link.dst)
+            name = type(envelope.message).__name__
+            move = Move(link.dst, "receives", name, link.src, envelope.step, envelope.nth, 0, self._clock, (), stalls)
+            return Step(move, None, envelope)
+        return None
+
+    def _fire(self) -> Step | None:
+        """Fire the timer with the first deadline. Sometimes only one node is considered, as if the others were slow."""
+        hosts = [host for host in self._execution.hosts.values() if host.timers]
+        if not hosts:
+            return None
+        if self._random.random() < self._overtakes:
+            hosts = [self._random.choice(hosts)]
+        alarms = self._simulator.alarms
+        deadline, _, node, name = min(
+            [
+                (alarms[host.name, name][1], timer[0], host.name, name)
+                for host in hosts
+                for name, timer in host.timers.items()
+            ]
+        )
+        if alarms[node, name][0] and not self._spend("timers"):
+            return None
+        self._clock = max(self._clock, deadline)
+        return Step(Move(node, "fires", name, clock=self._clock))
+
+    def _invoke(self) -> Step | None:
+        execution = self._execution
+        free = [host.name for host in execution.hosts.values() if host.is_client and host.open is None]
+        choices = self._problem.choices(execution.invoked)
+        if not free or not choices or len(execution.configurations.open) >= MOST_OPEN or not self._spend("operations"):
+            return None
+        return Step(Move(self._random.choice(free), "invokes", clock=self._clock), self._random.choice(choices))
+
+    def _restart(self) -> Step | None:
+        name = self._random.choice(sorted(self._simulator.stalled) or self._problem.mortal)
+        if not self._execution.may_kill(name) or not self._spend("kills"):
+            return None
+        keeps = self._random.choice((0, self._random.randint(0, self._execution.hosts[name].disk.unsynced)))
+        return Step(Move(name, "restarts", keeps=keeps, clock=self._clock))

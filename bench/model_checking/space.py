@@ -1,0 +1,185 @@
+"""The state space of a problem in numbers. A handler runs only once for each pair of a node's state and an event.
+
+A state of the whole system is a row of numbers: the counters, the state of each node, the state of each judge, and the
+messages in the network. _native/search.hpp has the same layout.
+"""
+
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from functools import cache
+from typing import Final, NamedTuple
+
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.node import Node
+
+from ..definition.generators import Request
+from ..definition.moves import Move
+from ..runtimes.simulated.steering import Envelope
+from .execution import Step, invocation
+from .node_states import Handled, NodeStates
+from .problem import Problem
+from .properties import BROKEN, InvariantJudge, LinearizabilityJudge
+
+Row = tuple[int, ...]
+Milestone = Callable[[Mapping[str, Node], int], bool]
+"""A staged goal. It gets the nodes by name and the number of answered operations."""
+
+# The counters. The first five are the events that the bounds still allow. CLOCK counts waits, CLIENTS the clients that
+# have invoked an operation, and STALLED is 1 + the node that must restart next, or 0.
+OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, ANSWERED, CLIENTS, STALLED, NODES = range(11)
+
+# The kinds of events. PROMPT is a timer without a delay.
+RECEIVE, FIRE, PROMPT, RESTART, INVOKE = range(5)
+
+ENTRY: Final = 400
+"""The bytes that one remembered transition takes in Python, roughly."""
+
+
+class Transition(NamedTuple):
+    """The effect of an event on one node. `inputs` has a judge, its input, the next judge, and so on."""
+
+    state: int
+    timed: bool
+    stalls: bool
+    answers: bool
+    sends: tuple[int, ...]
+    inputs: tuple[int, ...]
+    step: Step
+
+
+class Space:
+    """The transitions of a problem, computed on demand. A wait lasts `tick` nanoseconds.
+
+    The remainder of a message's number by `nodes` is its destination, and by `nodes ** 2` its link.
+    """
+
+    def __init__(self, problem: Problem, tick: int) -> None:
+        self.problem = problem
+        self.nodes, self.servers = len(problem.names), len(problem.servers)
+        self.fifo, self.reliable = problem.faults.fifo, problem.faults.reliable
+        self.lasting = False
+        """Whether messages stay in the network after they have arrived."""
+        self.reduced = False
+        """Whether deliveries that only send messages are taken at once, and covered states are left out.
+
+        This needs lasting messages."""
+        self.milestone: Milestone | None = None
+        self._tick = tick
+        self._states = NodeStates(problem)
+        self._judges: list[InvariantJudge | LinearizabilityJudge] = [
+            *(InvariantJudge(monitor, self._states) for monitor in problem.monitors),
+            *([LinearizabilityJudge(problem.model)] if problem.model else []),
+        ]
+        self.network = NODES + self.nodes + len(self._judges)
+        """The place in a row where the messages begin."""
+        self._messages: dict[Hashable, int] = {}
+        self._envelopes: dict[int, Envelope] = {}
+        self._input_numbers: dict[Hashable, int] = {}
+        self._inputs: list[object] = []
+        self._excerpt = cache(lambda state: problem.excerpt(self._states.node(state)))
+        self.transitions = cache(self._transitions)
+        self.judge = cache(self._judge)
+
+    @property
+    def size(self) -> int:
+        """An estimate of the bytes that the states of nodes and their transitions take."""
+        return self._states.size + ENTRY * (
+            2 * self.transitions.cache_info().currsize + self.judge.cache_info().currsize // 2
+        )
+
+    def first(self) -> Row:
+        """The state after all nodes have started. Their start must not break an invariant."""
+        judges = [0] * len(self._judges)
+        for state in self._states.first[: self.servers]:
+            inputs = self._watched("start", "start", state)
+            for judge, seen in zip(inputs[::2], inputs[1::2], strict=True):
+                judges[judge] = self.judge(judge, judges[judge], seen)
+        messages = sorted(map(self.number_of, self._states.first_sent), key=self.rank)
+        return (*[0] * NODES, *self._states.first, *judges, *messages)
+
+    def rank(self, message: int) -> int:
+        """The key by which the network is sorted. Messages on a link that keeps their order have the same rank."""
+        return message % self.nodes**2 if self.fifo else message
+
+    def number_of(self, envelope: Envelope) -> int:
+        """The number of a message. Equal messages on a link have the same number."""
+        src, dst = envelope.link.src, envelope.link.dst
+        key = (src, dst, envelope.path, type(envelope.message), repr(envelope.message))
+        if key not in self._messages:
+            place = self.problem.names.index
+            number = self._messages[key] = (len(self._messages) * self.nodes + place(src)) * self.nodes + place(dst)
+            self._envelopes[number] = envelope
+        return self._messages[key]
+
+    def killable(self, *servers: int) -> int:
+        """A bit for each server that may restart when the servers are in these states."""
+        problem = self.problem
+        excerpts = dict(zip(problem.servers, map(self._excerpt, servers), strict=True)) if problem.faults.spare else {}
+        return sum(1 << place for place, name in enumerate(problem.servers) if problem.may_kill(excerpts, name))
+
+    def reached(self, answered: int, *nodes: int) -> bool:
+        """Whether the staged goal holds."""
+        assert self.milestone is not None
+        return bool(self.milestone(dict(zip(self.problem.names, map(self._states.node, nodes), strict=True)), answered))
+
+    def _judge(self, judge: int, state: int, seen: int) -> int:
+        return self._judges[judge].step(state, self._inputs[seen])
+
+    def _transitions(self, state: int, kind: int, argument: int, clock: int) -> tuple[Transition, ...]:
+        """The possible effects of a kind of event. `argument` is the number of the message or of the operation."""
+        return tuple(
+            self._transition(handled, subject, request, argument)
+            for move, subject, request in self._events(state, kind, argument, clock * self._tick)
+            for handled in self._states.handle(state, move, subject)
+        )
+
+    def _events(
+        self, state: int, kind: int, argument: int, clock: int
+    ) -> Iterator[tuple[Move, Envelope | Invocation | None, Request | None]]:
+        node = self._states.states[state]
+        name = node.name
+        if kind == RECEIVE:
+            envelope = self._envelopes[argument]
+            yield (
+                Move(name, "receives", type(envelope.message).__name__, envelope.link.src, clock=clock),
+                envelope,
+                None,
+            )
+        elif kind == RESTART:
+            for keeps in range(node.disk.unsynced + 1):
+                yield Move(name, "restarts", keeps=keeps, clock=clock), None, None
+        elif kind == INVOKE:
+            for request in self.problem.choices(argument) if node.open is None else ():
+                yield Move(name, "invokes", clock=clock), invocation(request, argument, name), request
+        else:
+            for timer, delay in node.next_timers:
+                if (delay == 0) == (kind == PROMPT):
+                    yield Move(name, "fires", timer, clock=clock), None, None
+
+    def _transition(
+        self, handled: Handled, subject: Envelope | Invocation | None, request: Request | None, argument: int
+    ) -> Transition:
+        move, state, sent, answer, timed = handled
+        envelope = subject if isinstance(subject, Envelope) else None
+        step = Step(move, request, envelope)
+        if state is None:
+            return Transition(BROKEN, timed, False, False, (), (), step)
+        inputs: Sequence[int] = ()
+        if move.node in self.problem.servers:
+            name = move.subject or "start"
+            inputs = self._watched(argument, envelope.message, state) if envelope else self._watched(name, name, state)
+        elif self.problem.model is not None:
+            events = filter(None, (request and subject, answer))
+            inputs = [each for event in events for each in (len(self._judges) - 1, self._input(repr(event), event))]
+        answers = answer is not None and answer.outcome == "ok"
+        return Transition(state, timed, move.stalls, answers, tuple(map(self.number_of, sent)), tuple(inputs), step)
+
+    def _watched(self, key: Hashable, event: object, state: int) -> list[int]:
+        """The inputs for the monitors that observe this kind of event."""
+        judges = [judge for judge, monitor in enumerate(self.problem.monitors) if type(event) in monitor.events]
+        return [each for judge in judges for each in (judge, self._input((key, state), (event, state)))]
+
+    def _input(self, key: Hashable, seen: object) -> int:
+        number = self._input_numbers.setdefault(key, len(self._inputs))
+        if number == len(self._inputs):
+            self._inputs.append(seen)
+        return number

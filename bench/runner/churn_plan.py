@@ -1,0 +1,62 @@
+"""Validates, runs and describes a plan with quorum churn."""
+
+from collections.abc import Sequence
+from itertools import cycle, islice
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.scene import node_only_fields
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.systems.system import System
+
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .controllers.churn import ChurnController
+from .controllers.node_churn import NodeWalkCourse
+from .fault_phase import contacts_of
+from .plan_kind import PlanKind, Steering
+from .preparation import PreparedRun, deploy
+from .requests.churn import ChurnRequests
+from .requests.pending_reads import PendingReads
+from .requests.read_only import reads_of
+from .requests.scenario import plain_writes
+
+
+class ChurnPlan(PlanKind):
+    guards_keys = False
+
+    def validate(self, prepared: PreparedRun) -> None:
+        scenes = prepared.plan.walk
+        if not prepared.kind.repeatable:
+            raise UsageError("quorum churn requires simulated mode: use --mode simulated")
+        if prepared.system.fault_model.traced:
+            unsupported = [name for scene in scenes for name in node_only_fields(scene)]
+            if unsupported:
+                raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")
+        group = scenes[0].group
+        members = sum(group in ("", each) for each in prepared.deployment.groups.values())
+        if not members:
+            raise UsageError(f"Scene: the group {group!r} does not exist: use one of the system's server groups")
+        if not 3 <= members <= prepared.test.clients:
+            raise UsageError(
+                "quorum churn requires at least 3 servers and one client per server: increase `servers` or `clients`"
+            )
+
+    def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
+        groups = deploy(system, test).groups
+        if system.fault_model.traced:
+            course_class, contacts = ChurnController, contacts_of(test, system)
+        else:  # Any server may respond, even if there are more servers than clients.
+            course_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
+        owed = PendingReads(reads_of(workload, calls), contacts)
+        requests = ChurnRequests(calls.faults, owed, plain_writes(calls), calls.reconfigure)
+        model = system.fault_model.among(groups)
+        course = course_class(test, plan, model, groups, requests)
+        return Steering(course, packets=course.count)
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        return f"quorum churn, {pluralize(len(plan.walk), 'step')}"
+
+    def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
+        return len(plan.walk) / max(1, len(original.walk))

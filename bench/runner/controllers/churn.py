@@ -1,0 +1,314 @@
+"""The course of a walk: the majority changes again and again, often in the middle of an election or a catch-up.
+
+    absent           n1 ───────── n3 ── n2 ──────────── n1 ── n2 ────────
+    scene    whole   whole        cut   whole           cut   whole
+
+In a *whole* scene clients are served, read what was written before, and write. A scene that is *cut short* does not
+wait for that. Both end at a packet between servers: its sender or its receiver leaves, the other one may restart, and
+an absent server returns. So each majority depends on a server with an old or unfinished past.
+
+No scene waits longer than it must, and none knows the protocol or the content of a packet.
+"""
+
+from collections.abc import Callable, Generator, Mapping, Sequence
+from itertools import cycle, islice
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.selection import limit
+from splitbrain.reports.metrics.churn import Change
+from splitbrain.systems.system import FaultModel
+
+from ...definition.test import Test
+from ...runtimes.actions import Undo
+from ..requests.churn import ChurnRequests, TargetedRequest
+from .interface import Until
+from .stepped import UNTIL_UNDONE, SteppedController, Steps
+
+Attempt = Generator[Until, None, bool]
+"""Steps that end with whether clients were served."""
+
+
+class ChurnController(SteppedController):
+    """The world tells `count` of the packets. `changes` are the ends of the scenes so far."""
+
+    def __init__(
+        self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
+    ) -> None:
+        super().__init__(
+            test, requests, len(plan.faults), 2 * model.failover if model.failover else search_tuning.PATIENCE
+        )
+        scenes = plan.walk
+        self.count = PacketCount(needs_sends=model.traced and any(each.ends_at != "packets" for each in scenes))
+        self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
+        self._tolerances = [model.tolerance(groups[name]) for name in self._members]
+        self.changes: list[Change] = []
+        self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
+        self._absent: dict[str, int] = {}
+        """The servers that are away, in the order in which they left, each with its fault."""
+        self._last_restart: int | None = None
+        self._leader = ""
+        """The server that leads, or that has begun the election."""
+        self._changed_at = self._longest_wait = 0
+
+    @property
+    def reported_changes(self) -> tuple[Change, ...]:
+        return tuple(self.changes)
+
+    def began(self, unit: Unit, now: int) -> bool:
+        if unit.fault.family in KILLS:
+            owed = self._requests.owed
+            owed.owe(unit.nodes, owed.written[-search_tuning.KEYS_AFTER_RESTART :], now)
+        if unit.fault.unit == self._last_restart:  # The fault model may have spared some servers.
+            restarted = unit.nodes if unit.fault.family in KILLS else ()
+            self.changes[-1] = self.changes[-1]._replace(restarted=restarted, loses_power=unit.fault.family == "power")
+        return False
+
+    def ended(self, unit: int, now: int) -> None:
+        """The walk sees by the answers to clients when a server is back."""
+
+    def _course(self) -> Steps:
+        """A system that does not serve gets all its servers back. If that does not help, liveness is judged."""
+        yield from self._sleep(search_tuning.AT_ONCE)
+        stalls = 0
+        for scene in self._scenes:
+            if scene.writes and not (yield from self._serve(scene)):
+                stalls += 1
+                yield from self._bring_all_back()
+                if not (yield from self._serve(scene)) or stalls == search_tuning.MOST_STALLS:
+                    return
+            yield from self._play(scene)
+            yield from self._sleep(search_tuning.AT_ONCE)
+        yield from self._serve(Scene(writes=1))
+        yield from self._bring_all_back()
+        yield from self._read_everywhere()
+
+    # The requests
+
+    def _serve(self, scene: Scene) -> Attempt:
+        """Wait for a leader, read what the last faults may have harmed, and write."""
+        requests = self._requests
+        if not (yield from self._until_served(requests.read, self._asked)):
+            return False
+        yield from self._read_owed()
+        if not scene.keeps_key:
+            requests.change_key()
+        if not (yield from self._until_served(requests.write, self._asked)):
+            return False
+        self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
+        if not scene.keeps_key:  # A leader's first entry takes the place of stranded ones, so it must stay visible.
+            requests.change_key()
+        writers = islice(cycle(self._serving), scene.writes - 1)
+        yield from self._finish([requests.write(server, self._short) for server in writers])
+        for server in self._absent:  # It may still believe that it leads. Its read stays open when it returns.
+            requests.read(server, None)
+        yield from self._sleep(requests.latency + search_tuning.LEAST_TIMEOUT)
+        return True
+
+    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+        """No answer can come, so a client waits only until the server has taken its write."""
+        stranded = scene.stranded
+        if stranded and not scene.keeps_key:
+            self._requests.change_key()
+        if stranded and scene.ends_at != "packets":  # One client keeps waiting, in case the server leads again.
+            self._requests.write(leaver, None)
+            self._requests.skip_key()
+            stranded -= 1
+        for _ in range(stranded):
+            self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + search_tuning.LEAST_TIMEOUT))
+
+    def _until_served(self, ask: Callable[[str, int | None], TargetedRequest], servers: Sequence[str]) -> Attempt:
+        """Ask one server after the other. Requests cost CPU time, so they get rarer during a long election."""
+        began, errands = self._now, list[TargetedRequest]()
+
+        def is_served() -> bool:
+            return any(each.has_succeeded for each in errands)
+
+        for server in cycle(sorted(servers, key=lambda each: each not in self._serving)):
+            if is_served() or self._now >= began + self._patience:
+                break
+            gap = max(search_tuning.PROBE_GAP, int(search_tuning.PROBE_GROWTH * (self._now - began)))
+            if all(each.is_over for each in errands if each.server == server):
+                errands.append(ask(server, min(self._timeout, self._short + 2 * gap)))
+            yield Until(self._now + gap, is_served)
+        self._requests.forget()
+        return is_served()
+
+    def _read_owed(self) -> Steps:
+        """The second round has the keys in which servers have differed, and those of clients that had to reconnect."""
+        for _ in range(2):
+            reads = (self._requests.read_owed(server, self._short) for server in self._asked)
+            yield from self._finish([errand for errands in reads for errand in errands])
+
+    def _read_everywhere(self) -> Steps:
+        """A server that answers only while it leads is not waited for longer than an election takes."""
+        self._patience = self._election
+        for server in self._asked:
+            yield from self._until_served(self._requests.read, [server])
+        yield from self._read_owed()
+
+    def _finish(self, errands: Sequence[TargetedRequest]) -> Steps:
+        """Wait for the answers. A server that fails at one errand is spared the others."""
+        end = self._now + self._election
+        while errands and self._now < end:
+            yield Until(end, lambda: any(each.is_over for each in errands))  # noqa: B023
+            for failed in (each for each in errands if each.is_over and not each.has_succeeded):
+                self._requests.forget(failed.server)
+            errands = [each for each in errands if not each.is_over]
+
+    # The faults
+
+    def _play(self, scene: Scene) -> Steps:
+        if scene.ends_at == "packets":
+            yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
+        else:
+            yield from self._await_trigger(scene)
+        self._change(scene)
+
+    def _await_trigger(self, scene: Scene) -> Steps:
+        """Wait until a server is elected or commits. A commit needs a write, which goes to the likely leader."""
+        count = self.count
+        yield from self._find_leader() if scene.writes else self._sleep(search_tuning.ECHO)
+        count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        deadline = self._now + self._election
+        while not count.is_complete and self._now < deadline:
+            if scene.writes or (scene.ends_at == "response" and count.first_speaker):
+                self._write_at(self._leader if scene.writes else count.first_speaker)
+            yield Until(self._now + search_tuning.PROBE_GAP, lambda: count.is_complete)
+        yield from self._sleep(search_tuning.AT_ONCE)
+        self._leader = self._acting_leader(scene)
+
+    def _write_at(self, guess: str) -> None:
+        """Write at a server in a leading role, or else at the guessed leader if it has clients."""
+        server = max(self._asked, key=lambda name: (self._leads(name), name == guess))
+        self._requests.write(server, self._short)
+
+    def _acting_leader(self, scene: Scene) -> str:
+        """The receiver of the message that ended the scene, or else a server in a leading role."""
+        if scene.ends_at != "packets" and self.count.is_complete:
+            return self.count.packets[-1][1]
+        return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
+
+    def _count_in_writes(self, packets: int) -> Steps:
+        """A whole scene ends in the middle of two further operations."""
+        yield from self._find_leader()
+        if serving := sorted(self._serving, key=lambda name: name == self._leader):
+            self._requests.write(serving[-1], None)
+            self._requests.work(serving[0], self._short)
+        yield from self._count(packets, self._short)
+
+    def _count_in_election(self, packets: int) -> Steps:
+        """The server that speaks first has begun the election. If the leader has stayed, this counts in a catch-up."""
+        if self._leader in self._absent:
+            yield from self._sleep(search_tuning.ECHO)
+        yield from self._count(packets, self._election)
+        if self._leader not in self._present:
+            self._leader = self.count.first_sender or self._present[0]
+
+    def _find_leader(self) -> Steps:
+        """While clients rest, a leader speaks first. Roles are surer, but an old one may still be shown for a while."""
+        count = self.count
+        has_roles = any(server.role for server in count.servers.values())
+        count.begin(1, self._present, self._now)
+        yield Until(
+            self._now + search_tuning.OLD_ROLE,
+            lambda: count.is_complete and (self._leads(count.first_sender) or not has_roles),
+        )
+        self._leader = max(self._present, key=lambda name: (self._leads(name), name == count.first_sender))
+
+    def _count(self, packets: int, longest: int) -> Steps:
+        self.count.begin(packets, self._present, self._now)
+        yield Until(self._now + longest, lambda: self.count.is_complete)
+        yield from self._sleep(
+            search_tuning.AT_ONCE
+        )  # A shrunk run has the fault at a time, which must not be the packet's.
+
+    def _change(self, scene: Scene) -> None:
+        leader, follower = self._talkers()
+        leaver, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
+        self._requests.forget()
+        self._changed_at = self._now
+        returner = self._make_room(scene)
+        self._restart(scene, survivor, returner)
+        way = scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returner) else "partition"
+        shape = "isolate" if way == "partition" else ""
+        self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
+        self._strand_writes(scene, leaver)
+        packets = len(self.count.packets)
+        ending = scene.ends_at if self.count.is_complete else "packets"
+        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner, ending=ending))
+
+    def _make_room(self, scene: Scene) -> str:
+        """Bring a server back if a whole minority is absent. Returns its name, or ""."""
+        if len(self._absent) < self._minority:
+            return ""
+        returner = [*self._absent][0 if scene.returns == "first" else -1]
+        self._outbox.append(Undo(self._absent.pop(returner)))
+        return returner
+
+    def _talkers(self) -> list[str]:
+        """The two servers of the last packet, the leader first. Without a packet, any two."""
+        talkers = self.count.packets[-1] if self.count.packets else self._present
+        return sorted(talkers, key=lambda name: name != self._leader)[:2]
+
+    def _may_stop_another(self, way: Way, returner: str) -> bool:
+        """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
+        servers = self.count.servers
+        stopped = [
+            name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
+        ]
+        return all(len(stopped) < limit(way, tolerance) for tolerance in self._tolerances)
+
+    def _restart(self, scene: Scene, survivor: str, returner: str) -> None:
+        """Only if all servers run. For the fault model, a server is down until it serves again."""
+        on = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
+        if on and all(each.up and not each.tries and not each.blocked for each in self.count.servers.values()):
+            family, delay = ("power", search_tuning.AT_ONCE) if scene.loses_power else ("kill", 0)
+            self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=search_tuning.QUICK_RESTART)
+
+    def _bring_all_back(self) -> Steps:
+        self._outbox += map(Undo, self._absent.values())
+        self._absent.clear()
+        self._changed_at = self._now
+        yield from self._sleep(search_tuning.AT_ONCE)
+
+    # What is known of the system
+
+    def _leads(self, name: str) -> bool:
+        server = self.count.servers[name]
+        return server.up and server.believes() in PRIMARY_ROLES
+
+    @property
+    def _minority(self) -> int:
+        return (len(self._members) - 1) // 2
+
+    @property
+    def _present(self) -> list[str]:
+        return [name for name in self._members if name not in self._absent]
+
+    @property
+    def _asked(self) -> list[str]:
+        """The servers that have clients and are not away. They may be outside the walk's group, as a gateway is."""
+        return [name for name in dict.fromkeys(self._requests.owed.contacts) if name not in self._absent]
+
+    @property
+    def _serving(self) -> list[str]:
+        """The present servers that have served since the last change."""
+        return [name for name in self._asked if self._requests.served_at.get(name, -1) >= self._changed_at]
+
+    @property
+    def _election(self) -> int:
+        """A time within which the system very likely elects a leader."""
+        return min(self._patience, max(search_tuning.LEAST_ELECTION, 2 * self._longest_wait))
+
+    @property
+    def _short(self) -> int:
+        """A time within which a server that serves very likely answers."""
+        if not self._longest_wait:
+            return self._timeout
+        return min(self._timeout, search_tuning.SLACK * (self._requests.latency + search_tuning.LEAST_TIMEOUT))

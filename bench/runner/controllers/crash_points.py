@@ -1,0 +1,232 @@
+"""The course of an aimed run: moves bring the servers into their rare phases, and the aimer stops them there.
+
+    moves    depose ────── idle ── burst ─────── restart ──── lag ─────── depose …
+    aimer          kill kill    kill   power kill       kill         kill
+
+No move knows anything of the server. The next one begins when all servers are ready and all clients were served. If
+that does not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
+from splitbrain.nemesis.plan import Aim, Move
+from splitbrain.nemesis.search_tuning import AT_ONCE, BURST, DOWN, FEW, IDLE, PATIENCE, REJOIN, ROUNDS, STALL
+from splitbrain.support.units import SECOND
+from splitbrain.systems.system import FaultModel
+
+from ...definition.test import Test
+from ...runtimes.actions import Action, Undo
+from ..requests.backoff import Backoff
+from ..requests.crash_points import CrashPointRequests
+from .interface import Until
+from .stepped import UNTIL_UNDONE, SteppedController, Steps
+
+
+class CrashPointController(SteppedController):
+    """The world tells `aimer` of the points."""
+
+    def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: CrashPointRequests, first: int) -> None:
+        self._failover = model.failover or PATIENCE
+        super().__init__(test, Backoff(requests), first, max(PATIENCE, model.liveness or 0, 2 * self._failover))
+        self.aimer = CrashPointSelector(aim, model, self._units, test.seed)
+        self.aimer.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
+        self._aim, self._requests = aim, requests
+        self._has_failovers = model.failover != 0
+        self._deposes_by_writes = test.rules.deposes_by_writes
+        self._disturbed = 0
+        """When a fault last began or ended."""
+        self._may_idle = True
+
+    def begin(self, now: int) -> None:
+        super().begin(now)
+        self._disturbed = now
+
+    def actions(self, now: int) -> list[Action]:
+        waited = now - max(self._requests.served_since, self._disturbed)
+        self.aimer.is_stalled = waited > STALL and bool(self.aimer.faults)
+        return super().actions(now)
+
+    def began(self, unit: Unit, now: int) -> bool:
+        self._disturbed = now
+        if unit.nodes:
+            self._requests.read_all()
+        return False
+
+    def ended(self, unit: int, now: int) -> None:
+        self._disturbed = now
+
+    def crashed(self, excuse: str) -> None:
+        """A server that ends after skipped time has a deadline of its own, and would end each time."""
+        self._may_idle &= excuse != "idle"
+        super().crashed(excuse)
+
+    # The course
+
+    def _course(self) -> Steps:
+        for move in self._moves():
+            yield from self._calm()
+            if not self._is_calm():
+                return
+            yield from _MOVES[move](self)
+        yield from self._calm()
+
+    def _moves(self) -> Iterator[Move]:
+        """The last restart shows damage that a server notices only when it reads its files again."""
+        aimer = self.aimer
+        for _ in range(ROUNDS if self._aim.most else 1):
+            before = len(aimer.faults)
+            yield from (move for move in self._aim.moves if not (aimer.faults and aimer.is_done))
+            aimer.level += len(aimer.faults) - before < FEW
+        if aimer.faults and "restart" in self._aim.moves:
+            yield "restart"
+
+    def _calm(self) -> Steps:
+        """Wait until all is well for a second, or in vain."""
+        last = self._disturbed
+        yield Until(last + SECOND)
+        yield Until(last + REJOIN, lambda: not self.aimer.interrupted)
+        yield Until(last + self._patience, lambda: self._disturbed != last or self._is_calm())
+        if self._disturbed != last:
+            yield from self._calm()
+
+    def _is_calm(self) -> bool:
+        are_ready = all(server.up and not server.tries for server in self.aimer.servers.values())
+        return are_ready and self._requests.served_since > self._disturbed and self._requests.has_read_all
+
+    # The moves
+
+    def _depose(self) -> Steps:
+        """The leader is cut off with writes that no other server has, and must give them up when it is back."""
+        if len(self._names) < 2 or not self._has_failovers:
+            return
+        by_writes = self._deposes_by_writes and not self._leader()
+        old = self._last_writer() if by_writes else self._leader() or self._names[0]
+        began = self._now
+
+        def is_replaced() -> bool:
+            others = (name for name in self.aimer.replicas if name != old)
+            has_written = by_writes and any(self.aimer.last_writes.get(name, 0) > began for name in others)
+            return has_written or bool(self._leader(but=old))
+
+        cut = self._inject(family="partition", shape="isolate", on=old, lasts=UNTIL_UNDONE)
+        yield Until(self._now + self._failover, is_replaced)
+        if is_replaced() or not by_writes:
+            yield from self._serve(4)
+        self._outbox.append(Undo(cut))
+        yield from self._sleep(SECOND)
+
+    def _idle(self) -> Steps:
+        """Slow timers run out: those of snapshots, purges and checkpoints."""
+        if self._may_idle:
+            self._inject(family="idle", delay=IDLE, lasts=DOWN)
+            yield from self._sleep(SECOND)
+
+    def _wait(self) -> Steps:
+        """`_idle` without the skipped time. The later faults and requests keep their numbers and their times."""
+        next(self._units)
+        self._requests.read_all()
+        self._disturbed = self._now
+        yield from self._sleep(DOWN)
+        self._disturbed = self._now
+        yield from self._sleep(SECOND - DOWN)
+
+    def _oversleep(self) -> Steps:
+        """A server is down during all skips of a control, so that its start finds all its data old."""
+        stop = self._aim.at_changes or "power"
+        self._inject(
+            family=stop, on=self._leader() or self._names[0], delay=AT_ONCE * (stop == "power"), lasts=2 * DOWN
+        )
+        yield from self._sleep(DOWN)
+        self._inject(family="idle", delay=IDLE * self._aim.moves.count("oversleep"), lasts=DOWN)
+        yield from self._sleep(SECOND)
+
+    def _burst(self) -> Steps:
+        """Files fill, and are replaced or compacted."""
+        self._requests.is_burst = True
+        yield from self._serve(BURST)
+        self._requests.is_burst = False
+
+    def _restart(self) -> Steps:
+        """A server shows the steps of its recovery. The best one for that is the one that was stopped last."""
+        self._inject(family="kill", on=self.aimer.last_server or self._leader() or self._names[0], lasts=DOWN)
+        yield from self._sleep(2 * DOWN)
+
+    def _blackout(self) -> Steps:
+        """The power fails at no particular point, which finds a server that never syncs."""
+        self._inject(family="power", delay=AT_ONCE, lasts=DOWN)
+        yield from self._sleep(2 * DOWN)
+        self.aimer.is_held = False
+
+    def _lag(self) -> Steps:
+        """A follower is away while the others write and compact, and must then catch up."""
+        if len(self._names) < 3:
+            return
+        follower = [name for name in self._names if name != self._leader()][-1]
+        away = self._inject(family="kill", on=follower, lasts=UNTIL_UNDONE)
+        yield from self._burst()
+        if "idle" in self._aim.moves:
+            yield from self._idle()
+        elif "wait" in self._aim.moves:
+            yield from self._wait()
+        self._outbox.append(Undo(away))
+        yield from self._sleep(SECOND)
+
+    def _depend(self) -> Steps:
+        """The cluster must rely on the server that was stopped last, so that the others cannot hide its damage.
+
+        With three servers: it takes writes together with one partner. Then that partner is cut off, the third server
+        comes back, and the survivor restarts. Only its files have those writes now.
+        """
+        survivor = self.aimer.last_server
+        if len(self._names) < 3 or not survivor:
+            return
+        others = [name for name in self._names if name != survivor]
+        behind, partners = others[: len(others) // 2], others[-(len(others) // 2) :]
+        first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
+        yield from self._serve(BURST // 5)
+        second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
+        self._outbox.append(Undo(first))
+        for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
+            self._inject(family="kill", on=survivor, lasts=DOWN)
+            yield from self._sleep(2 * SECOND)
+        yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
+        yield from self._serve(BURST // 10)
+        self._outbox.append(Undo(second))
+        yield from self._sleep(SECOND)
+
+    @property
+    def _names(self) -> list[str]:
+        return list(self.aimer.servers)
+
+    def _serve(self, operations: int) -> Steps:
+        """Wait until so many further operations have succeeded, or in vain."""
+        wanted = self._requests.successes + operations
+        yield Until(self._now + self._patience, lambda: self._requests.successes >= wanted)
+
+    def _last_writer(self) -> str:
+        """The replica that has acknowledged the latest write, or else the first one."""
+        return max(self.aimer.replicas, key=lambda name: self.aimer.last_writes.get(name, 0))
+
+    def _leader(self, but: str = "") -> str:
+        """A server that believes that it leads; "" if there is none."""
+        servers = self.aimer.servers.items()
+        return next(
+            (name for name, each in servers if name != but and each.up and each.believes() in PRIMARY_ROLES), ""
+        )
+
+
+_MOVES: Final[Mapping[Move, Callable[[CrashPointController], Steps]]] = {
+    "depose": CrashPointController._depose,
+    "idle": CrashPointController._idle,
+    "wait": CrashPointController._wait,
+    "oversleep": CrashPointController._oversleep,
+    "burst": CrashPointController._burst,
+    "restart": CrashPointController._restart,
+    "blackout": CrashPointController._blackout,
+    "lag": CrashPointController._lag,
+    "depend": CrashPointController._depend,
+}

@@ -1,0 +1,226 @@
+"""Adapts the walk (churn.py) to Python nodes and asyncio services.
+
+Their clients choose a server themselves and retry, so requests cannot be addressed. In return, the simulator shows
+what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers hear of it.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.scene import MessageFault, Scene
+from splitbrain.systems.system import FaultModel
+
+from ...definition.test import Test
+from ...runtimes.actions import Arm, Undo
+from ..requests.churn import ChurnRequests, TargetedRequest
+from .churn import Attempt, ChurnController
+from .interface import Until
+from .stepped import UNTIL_UNDONE, Steps
+
+_SIDE_FAULT: Final = UNTIL_UNDONE - 1
+"""The duration of other faults that the course ends itself. Only one fault per scene lasts `UNTIL_UNDONE`."""
+
+
+class NodeWalkCourse(ChurnController):
+    def __init__(
+        self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
+    ) -> None:
+        super().__init__(test, plan, model, groups, requests)
+        self._failover = model.failover or search_tuning.LEAST_ELECTION
+        self._clients = test.clients
+        self._hidden: dict[str, int] = {}
+        """The absent servers that clients cannot reach, each with its fault."""
+        self._redeliveries: dict[str, int] = {}
+        """The message class that is being redelivered, with its fault."""
+        self._message_faults: dict[MessageFault, int] = {}
+        self._contact = self._members[0]
+        """The server that is assumed to respond to all clients."""
+        requests.route_to(self._contact)
+
+    @property
+    def reported_changes(self) -> tuple[()]:
+        """None, because the trace shows each fault next to the message that triggered it."""
+        return ()
+
+    # The requests
+
+    def _serve(self, scene: Scene) -> Attempt:
+        """Find the server that responds, read the keys that were written since it was last read, and write."""
+        requests, deadline = self._requests, self._now + self._patience
+        while not (yield from self._complete(requests.read(self._contact, None))):
+            if self._now >= deadline:
+                return False
+            yield from self._sleep(search_tuning.PROBE_GAP)
+        self._contact = self.count.responder or self._contact
+        requests.route_to(self._contact)
+        for key in requests.owed.latest_owed_by(self._contact, search_tuning.MOST_OWED_READS):
+            if not (yield from self._complete(requests.read_key(self._contact, key, None))):
+                return False
+        if not scene.keeps_key:
+            requests.skip_key()
+        for _ in range(scene.writes - 1):
+            if not (yield from self._complete(requests.write(self._contact, None))):
+                return False
+        return True
+
+    def _complete(self, errand: TargetedRequest) -> Attempt:
+        """One request at a time reuses one client, which already knows the leader."""
+        yield Until(self._now + self._patience, lambda: errand.is_over)
+        self._requests.forget()
+        return errand.has_succeeded
+
+    def _start_requests(self, scene: Scene) -> None:
+        if scene.writes or not self._requests.in_flight:
+            self._start_write(scene)
+        if scene.writes:
+            self._requests.reconfigure(self._contact)
+        if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
+            self._requests.work(self._contact, None)
+            self._requests.read(self._contact, None)
+
+    def _start_write(self, scene: Scene) -> None:
+        if not scene.keeps_key:
+            self._requests.skip_key()
+        self._requests.write(self._contact, None)
+
+    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+        """These writes go to the server that their clients know, which is usually the one that has just left."""
+        idle = self._clients - self._requests.in_flight
+        for _ in range(min(scene.stranded, idle - search_tuning.SPARE_CLIENTS)):
+            self._start_write(scene)
+
+    def _read_everywhere(self) -> Steps:
+        yield from self._serve(Scene(writes=1))
+
+    # The faults
+
+    def _play(self, scene: Scene) -> Steps:
+        self._set_message_faults(scene.message_faults)
+        if scene.races:
+            yield from self._race()
+        else:
+            self._start_requests(scene)
+        armed = self._apply_rule(scene)
+        if scene.interrupts_writes:
+            armed.append(self._arm_kill_between_writes())
+        yield from self._await_ending(scene)
+        self._outbox += map(Undo, armed)
+        self._leader = self._acting_leader(scene)
+        if scene.loses_quorum:
+            yield from self._lose_quorum()
+        if scene.splits and self._minority >= 2:
+            self._split(scene)
+        else:
+            self._change(scene)
+        self._reveal_present()
+        if scene.hides:
+            yield from self._hide([*self._absent][-1])
+
+    def _split(self, scene: Scene) -> None:
+        """Cut off the leader together with a follower. It still gets responses, but must not commit."""
+        leader, follower = self._talkers()
+        self._requests.forget()
+        self._outbox += map(Undo, self._absent.values())
+        partition = self._inject(family="partition", shape="isolate", on=f"{leader},{follower}", lasts=UNTIL_UNDONE)
+        self._absent = {leader: partition, follower: partition}
+        self._strand_writes(scene, leader)
+
+    def _make_room(self, scene: Scene) -> str:
+        """Servers that left together return together."""
+        before = dict(self._absent)
+        returner = super()._make_room(scene)
+        self._absent = {name: fault for name, fault in before.items() if fault != before.get(returner)}
+        return returner
+
+    def _lose_quorum(self) -> Steps:
+        """Leave the leader alone until its timers expire. Unlike isolated servers, dead ones start no elections."""
+        others = ",".join(name for name in self._members if name != self._leader)
+        self._inject(family="kill", on=others, lasts=self._failover)
+        yield from self._sleep(self._failover + search_tuning.AT_ONCE)
+
+    def _set_message_faults(self, wanted: Sequence[MessageFault]) -> None:
+        for name, (family, shape, rate, relative_delay) in search_tuning.MESSAGE_FAULTS.items():
+            is_active = name in self._message_faults
+            if is_active and name not in wanted:
+                self._outbox.append(Undo(self._message_faults.pop(name)))
+            elif not is_active and name in wanted:
+                delay = int(relative_delay * self._failover)
+                self._message_faults[name] = self._inject(
+                    family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT
+                )
+
+    def _await_ending(self, scene: Scene) -> Steps:
+        """Keep a write in flight, because a client may give up during an election and leave nothing to commit."""
+        self.count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        for _ in range(search_tuning.WRITE_ATTEMPTS):
+            yield Until(self._now + self._failover // search_tuning.WRITE_ATTEMPTS, lambda: self.count.is_complete)
+            if self.count.is_complete:
+                break
+            if not self._requests.in_flight:
+                self._start_write(scene)
+        yield from self._sleep(search_tuning.AT_ONCE)
+
+    def _apply_rule(self, scene: Scene) -> list[int]:
+        """Start the scene's standing rule. Returns the faults that end with the scene."""
+        message_class = self.count.reply_class(scene.reply_class)
+        self._redeliver(message_class if scene.rule == "redeliver" else "")
+        if scene.rule == "admin":
+            self._inject(family="admin", lasts=self._failover)
+        if scene.rule == "restart" and message_class:
+            # In a race only the old leader votes. A candidate that restarts after a refusal would drop out.
+            servers = ",".join(filter(self._leads, self._members) if scene.races else self._members)
+            return [self._arm_restart(servers, message_class, nth) for nth in range(1, len(self._members) + 1)]
+        return []
+
+    def _redeliver(self, message_class: str) -> None:
+        """The fault outlasts its scene if the next has the same rule: it knows only the messages since its start."""
+        if message_class in self._redeliveries:
+            return
+        self._outbox += map(Undo, self._redeliveries.values())
+        self._redeliveries.clear()
+        if message_class:
+            interval = int(search_tuning.REDELIVERY_INTERVAL * self._failover)
+            self._redeliveries[message_class] = self._inject(
+                family="old-messages", shape="servers", type=message_class, rate=1.0, delay=interval, lasts=_SIDE_FAULT
+            )
+
+    def _arm_restart(self, servers: str, message_class: str, nth: int) -> int:
+        return self._arm_kill(Trigger(moment="after_send", type=message_class, node=servers, n=nth, after=self._now))
+
+    def _arm_kill_between_writes(self) -> int:
+        servers = ",".join(self._members)
+        return self._arm_kill(Trigger(moment="writes", node=servers, n=search_tuning.RARE_WRITES, after=self._now))
+
+    def _arm_kill(self, trigger: Trigger) -> int:
+        """The server is back at once, so the messages on their way still reach it."""
+        fault = Fault(unit=next(self._units), family="kill", on="trigger", at=trigger, lasts=search_tuning.AT_ONCE)
+        self._outbox.append(Arm(fault))
+        return fault.unit
+
+    def _race(self) -> Steps:
+        """Pause the whole group until its timers are due, so that several servers start an election at once.
+
+        Logs must converge first, or only one candidate could win.
+        """
+        yield from self._bring_all_back()
+        yield Until(self._now + self._failover, lambda: not self._requests.in_flight)
+        yield from self._sleep(search_tuning.ECHO)
+        pause = int(search_tuning.RACE_PAUSE * self._failover)
+        self._inject(family="pause", on=",".join(self._members), lasts=pause)
+        yield from self._sleep(pause)
+
+    def _hide(self, server: str) -> Steps:
+        """Otherwise retries give both sides of the partition the same commands, and their logs do not diverge."""
+        yield from self._sleep(search_tuning.BEFORE_HIDING)
+        side = ",".join(name for name, fault in self._absent.items() if fault == self._absent[server])
+        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT)
+
+    def _reveal_present(self) -> None:
+        self._outbox += [Undo(self._hidden.pop(server)) for server in self._present if server in self._hidden]
+
+    def _bring_all_back(self) -> Steps:
+        yield from super()._bring_all_back()
+        self._reveal_present()

@@ -1,0 +1,400 @@
+"""The course of an outage, a fault for which the run waits (nemesis/planning/outages.py).
+
+    calm ──▶ (onset) ──▶ away ──▶ recovery
+
+It is calm until clients were served. Then the server is away until a failover was seen and somewhat longer, or until
+the bound. If the test has few operations, they are spread over the stages. Other faults may wait for the moments
+`outage`, `failover` and `return` (nemesis/planning/combinations.py). An outage that waits for a `return` has no calm.
+
+In real time a fault needs time to begin, and in a running cluster it counts only once a symptom is seen. Clients go on
+during this onset, because their operations may be the only thing that shows the fault.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+from splitbrain.nemesis.fault import Fault, TriggerEvent, Unit
+from splitbrain.nemesis.plan import Outline
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.database import READS
+from splitbrain.systems.random_streams import stream
+
+from ...definition.generators import DONE, Context, Generator, Step, Update, Wait
+from ...definition.test import Test
+from ...runtimes.actions import Action, Inject, Undo
+from .outage_triggers import Moments
+
+SERVED: Final = 8
+"""This many operations must succeed before an outage begins."""
+STALL: Final = 250 * MILLISECOND
+"""A client that has waited this long for a success is not served."""
+GROWTH: Final = 0.25
+"""Gaps between operations grow with this part of the time so far, so that a quick failover is seen quickly."""
+ENDS_AT_A_WRITE: Final = 1 / 3
+FIRST_WRITES: Final = (1, 1, 2)
+"""The share of outages with haste that end when a write is answered, and the number of that write."""
+
+
+@dataclass(frozen=True)
+class Stage:
+    """By the time `end` clients may have used up all operations but `keep`. Gaps grow from the time `since`."""
+
+    name: Literal["calm", "onset", "away", "recovery"]
+    since: int | None
+    end: int
+    keep: int
+
+    def next_operation(self, last: int, left: int) -> int:
+        """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
+        steps = max(0, left - self.keep) + 1
+        even = (self.end - last) // steps
+        if self.since is None or even <= 0:
+            return last + even
+        so_far = max(last - self.since, MILLISECOND)
+        growth: float = (1 + (self.end - last) / so_far) ** (1 / steps) - 1  # the least that reaches the end
+        return last + min(even, int(so_far * max(GROWTH, growth)))
+
+
+@dataclass(frozen=True)
+class Haste:
+    """An outage with haste saves its operations for the moments after the failover, and then lasts only its `linger`.
+
+    It begins in the middle of the calm's last operation, after this `part` of the time that the one before it took.
+    It ends sooner if so many `writes` are answered, when the followers may not even know that they are committed.
+    """
+
+    part: float
+    writes: int | None
+
+
+def recovery(away: int) -> int:
+    """The time that a simulated system gets after an outage of this length: it notices the end as slowly."""
+    return away // 3
+
+
+class Outages:
+    """A `FaultController` that carries out the outages of a plan, one at a time, with the faults that wait for their
+    moments.
+
+    The fault phase lasts for the outline's time, and longer by the outages if the test is `open_ended`. `length` is the
+    time that the finished outages have taken, `finished` their number, and `warnings` tell of failovers that
+    did not come.
+
+    If the test `is_counted`, the phase goes on until no operation has succeeded for the test's `time`.
+    """
+
+    def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
+        self.current: Outage | None = None
+        self.length = 0
+        self.finished = 0
+        self.warnings: list[str] = []
+        self._test = test
+        self._outline = outline
+        self._real_time = real_time
+        self._to_come = sum(fault.outage for fault in plan)
+        self._unused = test.operations
+        self._reserved = 0
+        """The operations that the present outage must leave to later outages and to the schedule."""
+        self._moments = Moments(plan)
+        self._next_outage: Fault | None = None
+        self._last = 0
+        """The time of the last request."""
+        self._end = outline.time
+        self._is_counted = test.is_counted
+        self._extended_end = 0
+        self._wake: int | None = None
+        """The time of the present outage's next action; None while the world is carrying one out."""
+        self._cut = self._in_vain = False
+
+    def begin(self, now: int) -> None:
+        """The fault phase begins."""
+        self._last, self._end = now, now + self._outline.time
+
+    def end(self) -> None:
+        """The fault phase is over."""
+        self.current = None
+        self._moments.clear()
+
+    @property
+    def away(self) -> bool:
+        """Whether an outage has taken a server away."""
+        return self.current is not None and self.current.stage.name == "away"
+
+    def wake(self, now: int, latest: int) -> int:
+        """When to call `actions` again, if no operation completes before, and not after `latest`."""
+        latest = self._moments.wake(latest)
+        if self.current is not None and self._wake is not None and self._wake > now:
+            return min(latest, self._wake)
+        return latest
+
+    def deadline(self, now: int) -> int:
+        """When the fault phase ends at the latest. The time of an open-ended test is never over during an outage."""
+        if self.current is not None and self.away and self._test.open_ended:
+            return max(self.current.stage.end, now) + self._test.time
+        return max(self._end, self._extended_end)
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        """The time of an outage has come. Real servers get time to recover from the outage before it."""
+        self._reserve()
+        calm = Stage("calm", now, self._end, self._left - self._left // 4)
+        self.current = Outage(fault, self._test.clients, calm, self._haste(fault))
+        self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
+
+    def actions(self, now: int) -> list[Action]:
+        """The actions that are due."""
+        actions = self._moments.actions(now)
+        if self.current is not None and self._wake is not None and now >= self._wake:
+            actions += self._go_on(self.current, now)
+        return actions
+
+    def began(self, unit: Unit, now: int) -> bool:
+        """A fault has begun. Returns whether it is an outage, whose end is decided here."""
+        fault = unit.fault
+        if fault.outage and self.current is None:
+            self.is_due(fault, now)  # It had a trigger.
+        if self.current is None or self.current.fault.unit != fault.unit:
+            return False
+        lasts = fault.lasts if unit.nodes or unit.grudge else 0
+        if self._in_vain:
+            lasts = min(lasts, fault.linger)
+        most = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
+        self._cut = most < lasts
+        self.current.begin(unit, now, min(lasts, most), self._left)
+        self._wake = self.current.stage.end
+        self._reach("outage", fault.unit, now)
+        return True
+
+    def failed_over(self, unit: int, now: int) -> None:
+        """Another server leads in place of the one that this unit has hit."""
+        if self.current is not None and self.current.fault.unit == unit:
+            self.current.failed_over(now, self._left)
+            self._follow(self.current, now)
+
+    def ended(self, unit: int, now: int) -> None:
+        """A fault has ended."""
+        outage = self.current
+        if outage is None or outage.fault.unit != unit or outage.start is None:
+            return
+        away = now - outage.start
+        self.length += away
+        self.finished += 1
+        self._wake = now + (0 if self._real_time else recovery(away))
+        self._reach("return", unit, now)
+        # If no client has noticed the outage, the remaining operations are better spent on the other faults.
+        outage.stage = Stage("recovery", None, self._wake, self._left // 3 if outage.noticed else self._left)
+        if self._test.open_ended:
+            self._end += max(0, self._wake - outage.start - outage.fault.linger)
+
+    def crashed(self, excuse: str) -> None:
+        """The plan goes on."""
+
+    def next_operation(self) -> int:
+        """The earliest time of the next operation, so that each stage of an outage gets some."""
+        if self.current is None or self._test.requests:
+            return 0
+        return self.current.stage.next_operation(self._last, self._left)
+
+    def observe(self, update: Update) -> None:
+        """An operation was invoked or completed."""
+        if update.completion is None:
+            self._last, self._unused = update.op.time, self._unused - 1
+        elif self._is_counted and update.completion.outcome == "ok":
+            self._extended_end = update.completion.time + self._test.time
+        if self.current is not None:
+            self.current.update(update, self._left)
+            self._follow(self.current, (update.completion or update.op).time)
+
+    @property
+    def _left(self) -> int:
+        """The number of operations that the present outage may still use."""
+        return max(0, self._unused - self._reserved)
+
+    def _reserve(self) -> None:
+        """An outage is due. It gets an equal share of the operations that the schedule does not need."""
+        if self._outline.for_schedule is not None:
+            for_outages = max(0, self._unused - int(self._outline.for_schedule * self._test.operations))
+            self._reserved = self._unused - for_outages // max(1, self._to_come)
+            self._to_come -= 1
+
+    def _haste(self, outage: Fault) -> Haste | None:
+        """One of many outages has few operations. Some end at one of the new leader's first writes."""
+        if not self._is_one_of_many:
+            return None
+        random = stream(self._test.seed, "nemesis", "haste", str(outage.unit))
+        writes = random.choice(FIRST_WRITES) if random.random() < ENDS_AT_A_WRITE else None
+        return Haste(random.random(), writes)
+
+    @property
+    def _is_one_of_many(self) -> bool:
+        return (self._outline.outages or 0) > 1
+
+    def _go_on(self, outage: "Outage", now: int) -> list[Action]:
+        """End the outage's stage, if it is over."""
+        if outage.stage.name == "away":
+            self._wake = None
+            self._warn(outage)
+            return [Undo(outage.fault.unit)]
+        if outage.stage.name == "calm":
+            if not outage.may_begin(self._left) and 2 * now <= (outage.stage.since or 0) + self._end:
+                return []
+            if delay := outage.hesitate():
+                self._wake = now + delay
+                return []
+            return self._inject(now)
+        following, self._next_outage, self.current = self._next_outage, None, None
+        if following is None:
+            return []
+        self.is_due(following, now)
+        if self._is_one_of_many and not outage.is_served:
+            return []  # There is nobody to take away yet, so it begins with a calm.
+        return self._inject(now)
+
+    def _inject(self, now: int) -> list[Action]:
+        """The fault of the present outage is to begin."""
+        assert self.current is not None
+        self._wake = None
+        if self._real_time:
+            self.current.stage = Stage("onset", now, self._end, self._left - self._left // 4)
+        return [Inject(self.current.fault)]
+
+    def _reach(self, moment: TriggerEvent, unit: int, now: int) -> None:
+        """A moment of an outage has come. An outage that waits for its `return` cuts the recovery short."""
+        if following := self._moments.reach(moment, unit, now):
+            self._next_outage, self._wake = following
+
+    def _follow(self, outage: "Outage", now: int) -> None:
+        """A failover moves the end of the outage."""
+        if outage.stage.name == "away" and self._wake is not None:
+            self._wake = outage.stage.end
+            if outage.seen:
+                self._reach("failover", outage.fault.unit, now)
+
+    def _warn(self, outage: "Outage") -> None:
+        """The outage ends. If it has waited in vain, later ones do not wait."""
+        waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
+        if outage.seen or self._in_vain or not waited or not outage.fault.linger:
+            return
+        if outage.fault.in_outage or (self._is_one_of_many and (self.finished or waited <= self._outline.scale)):
+            return  # The servers that remained may have had no reason to take over, or been unable to.
+        self._in_vain = True
+        if self._cut and (self._real_time or outage.by_roles):
+            self.warnings.append(
+                f"--time was too short: fault {unit} had to end after {waited / SECOND:.3g} s, before a failover was "
+                "seen; omit --time to let the run wait for the failover"
+            )
+        elif outage.by_roles:
+            self.warnings.append(
+                f"no new leader appeared within {waited / SECOND:.3g} s after fault {unit} hit the leader; if the "
+                "system needs longer, set `failover` to its failover time"
+            )
+
+
+class Rationed:
+    """The requests of a generator, spread over the stages of the outages, until the fault phase is over."""
+
+    def __init__(self, outages: Outages, generator: Generator) -> None:
+        self._outages = outages
+        self._generator = generator
+
+    def next(self, context: Context) -> Step:
+        end = self._outages.deadline(context.now)
+        if context.now >= end:
+            return DONE
+        if (due := self._outages.next_operation()) > context.now:
+            return Wait(min(due, end))
+        step = self._generator.next(context)
+        if isinstance(step, Wait) and (step.until is None or step.until > end):
+            return Wait(end)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+        self._outages.observe(update)
+
+
+class Outage:
+    """One outage from the time when it is due. `stage` says how far it is. Times are nanoseconds.
+
+    `start` is when its fault began, `seen` whether there was a failover since, `by_roles` whether roles show it.
+    `is_served` is whether the last operation that ended has succeeded.
+    """
+
+    def __init__(self, fault: Fault, clients: int, calm: Stage, haste: Haste | None) -> None:
+        self.fault = fault
+        self.stage = calm
+        self.start: int | None = None
+        self.seen = False
+        self.by_roles = False
+        self.is_served = False
+        self._clients = clients
+        self._haste = haste
+        self._successes = 0
+        self._latency = 0
+        self._writes = 0
+        """The number of writes that have succeeded since the failover."""
+        self._unserved: dict[int, tuple[int, str]] = {}
+        """For each thread, the time and the f of its first operation that no success has followed."""
+
+    @property
+    def noticed(self) -> bool:
+        """Whether there was a failover, or a client is not served."""
+        return self.seen or bool(self._unserved)
+
+    def may_begin(self, left: int) -> bool:
+        """Whether clients were served, or have tried for long enough."""
+        return self._successes >= SERVED or left <= self.stage.keep
+
+    def hesitate(self) -> int:
+        """The calm is over. Returns how much later the fault begins, and 0 from then on."""
+        if self._haste is None:
+            return 0
+        delay, self._haste = int(self._haste.part * min(self._latency, STALL)), replace(self._haste, part=0)
+        return delay
+
+    def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
+        """The fault has begun, and lasts this long at most."""
+        self.fault, self.start, self.by_roles = unit.fault, now, unit.deposes
+        saves = self._haste is not None and unit.deposes
+        self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
+
+    def failed_over(self, now: int, left: int) -> None:
+        """Another server has taken over. The fault goes on for half as long again, and for its `linger` at least."""
+        linger = self.fault.linger
+        if self.stage.name != "away" or self.start is None or not linger or self.seen:
+            return
+        self.seen = True
+        if self._haste is None:
+            end = now + max(linger, (now - self.start) // 2)
+            self.stage = Stage("away", None, min(end, self.stage.end), left // 3)
+        else:
+            self.stage = Stage("away", now - linger // 100, now + linger, left // 5)
+
+    def update(self, update: Update, left: int) -> None:
+        """Watch the clients: without roles, a failover is when most of them were not served, and one is again."""
+        op, completion = update.op, update.completion
+        if completion is None:
+            if self.stage.name == "away":
+                self._unserved.setdefault(update.thread, (op.time, op.f))
+            return
+        self.is_served = completion.outcome == "ok"
+        if self.is_served:
+            self._latency = completion.time - op.time
+            self._succeeded(update.thread, op.f, completion.time or op.time, left)
+
+    def _succeeded(self, thread: int, f: str, now: int, left: int) -> None:
+        self._successes += 1
+        if self.stage.name == "calm":
+            self.stage = Stage("calm", now, self.stage.end, self.stage.keep)
+        if self.stage.name == "away" and self.seen and f not in READS:
+            self._writes += 1
+            if self._haste is not None and self._writes == self._haste.writes:
+                self.stage = Stage("away", None, now, left)
+        since, first = self._unserved.get(thread, (now, f))
+        if f in READS and first not in READS:
+            return  # A server may answer reads without a leader.
+        if not self.by_roles and now - since >= STALL:
+            stalled = sum(now - time >= STALL for time, _ in self._unserved.values())
+            if 2 * stalled > self._clients:
+                self.failed_over(now, left)
+        self._unserved.pop(thread, None)

@@ -1,0 +1,193 @@
+"""Runs scenarios (nemesis/planning/scenarios.py): their outages in sequence, and the client requests.
+
+    faults                ▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓                         ▓▓▓▓▓▓▓
+                          outage        failover       return
+    clients   round  read all  write      round        round     read all  write
+
+The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck for good.
+The requests of clients never depend on a fault that has not begun, so that a further fault changes nothing before it.
+"""
+
+from collections import deque
+from collections.abc import Iterator
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.plan import Plan, Traffic
+from splitbrain.nemesis.planning.scenarios import DENSE
+from splitbrain.nemesis.sampling import log_uniform
+from splitbrain.systems.random_streams import stream
+
+from ...definition.generators import DONE, Context, Step, Update
+from ...runtimes.actions import Action, Inject, Undo
+from ..requests.scenario import WITNESSES, Rounds
+from .interface import Until
+from .outage_triggers import Moments
+from .plan_clock import NEVER
+
+REST: Final = (1 / 200, 1 / 3)
+"""The bounds of the quiet time after an outage, as parts of the time scale."""
+LAST_ROUND: Final = 2 / 3
+"""After this part of an outage there is a round, if no failover was seen."""
+
+
+class ScenarioController:
+    """A `FaultController`, and also the generator of the fault phase. Times are nanoseconds.
+
+    The fault phase ends early if clients are not served for the time `patience`. An outage begins in the middle of
+    `writers` writes.
+    """
+
+    warnings: Final = ()
+
+    def __init__(self, plan: Plan, rounds: Rounds, *, patience: int, writers: int, seed: int) -> None:
+        self._rounds = rounds
+        self._scale, self._patience, self._seed = plan.outline.scale, patience, seed
+        self._writers = writers
+        self._moments = Moments(plan.faults)
+        self._traffic = dict(plan.traffic)
+        self._outages: deque[Fault] = deque()
+        self._sequel: Fault | None = None
+        self._current: Unit | None = None
+        self._has_failed_over = False
+        self._now = 0
+        self._outbox: list[Action] = []
+        self._steps = self._course()
+        self._until: Until | None = Until(0)
+        """The time or condition that ends the present step. None once the course is over."""
+
+    # The faults
+
+    def begin(self, now: int) -> None:
+        """The fault phase begins."""
+        self._now = now
+
+    def end(self) -> None:
+        """The fault phase is over."""
+        self._until = self._current = None
+        self._moments.clear()
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        """An outage may begin when the earlier ones are over."""
+        self._outages.append(fault)
+
+    def actions(self, now: int) -> list[Action]:
+        """The actions that are due."""
+        self._now = now
+        while self._until is not None and (now >= self._until.time or self._until.condition()):
+            self._until = next(self._steps, None)
+        actions, self._outbox = self._outbox, []
+        return self._moments.actions(now) + actions
+
+    def wake(self, now: int, latest: int) -> int:
+        """When to call `actions` again, if nothing is reported before, and not after `latest`."""
+        return self._moments.wake(latest if self._until is None else min(latest, self._until.time))
+
+    def deadline(self, now: int) -> int:
+        """When the fault phase ends at the latest, as far as that is known by now."""
+        return now if self._until is None else now + self._patience
+
+    def began(self, unit: Unit, now: int) -> bool:
+        """A fault has begun. Returns whether it is an outage, whose end is decided here."""
+        if unit.fault.outage:
+            self._current, self._has_failed_over = unit, False
+            self._moments.reach("outage", unit.fault.unit, now)
+        return unit.fault.outage
+
+    def failed_over(self, unit: int, now: int) -> None:
+        """Another server leads in place of the one that this unit has hit."""
+        if self._is_current(unit):
+            self._has_failed_over = True
+            self._moments.reach("failover", unit, now)
+
+    def ended(self, unit: int, now: int) -> None:
+        """A fault has ended."""
+        if self._is_current(unit):
+            following = self._moments.reach("return", unit, now)
+            self._current, self._sequel = None, following and following[0]
+
+    def crashed(self, excuse: str) -> None:
+        """The plan goes on."""
+
+    # The requests
+
+    def next(self, context: Context) -> Step:
+        return DONE if self._until is None else self._rounds.next(context)
+
+    def update(self, update: Update) -> None:
+        self._rounds.update(update)
+
+    # The course
+
+    def _course(self) -> Iterator[Until]:
+        last = "start"
+        while True:
+            random = stream(self._seed, "nemesis", "calm", last)
+            yield from self._calm(random)
+            if not self._rounds.is_done:
+                return
+            self._rounds.write(self._now, writes=self._writers)
+            yield Until(self._now + 1 + int(random.random() * self._rounds.latency))  # into the middle of that write
+            outage = self._outages.popleft() if self._outages else None
+            if outage is None:
+                return
+            while outage is not None:
+                yield from self._outage(outage)
+                last, outage, self._sequel = str(outage.unit), self._sequel, None
+
+    def _calm(self, random: Random) -> Iterator[Until]:
+        """A round at once, and a read of all keys after the servers had some time. It ends if one does not succeed."""
+        rounds = self._rounds
+        rounds.round(self._now, witnesses=WITNESSES if self._has_failed_over else 1)
+        yield Until(self._now + self._patience, lambda: rounds.is_done)
+        if rounds.is_done:
+            yield Until(self._now + int(self._scale * log_uniform(random, *REST)))
+            rounds.read_all(self._now)
+            yield Until(self._now + self._patience, lambda: rounds.is_done)
+
+    def _outage(self, planned: Fault) -> Iterator[Until]:
+        self._outbox.append(Inject(planned))
+        yield Until(NEVER, lambda: self._current)
+        assert self._current is not None
+        if self._current.nodes or self._current.grudge:
+            yield from self._away(self._current.fault, self._traffic_during(planned, self._current.fault))
+        if not self._is_over():
+            self._outbox.append(Undo(planned.unit))
+            yield Until(NEVER, self._is_over)
+
+    def _traffic_during(self, planned: Fault, begun: Fault) -> Traffic:
+        """As planned, unless the outage found no leader and was cut too short for rounds (injection/targets.py)."""
+        has_missed_leader = planned.linger and not begun.linger
+        return "workload" if has_missed_leader and begun.lasts <= DENSE else self._traffic.get(planned.unit, "write")
+
+    def _away(self, outage: Fault, traffic: Traffic) -> Iterator[Until]:
+        """The time of an outage. After a failover it ends when a write was answered and its `linger` is over."""
+        rounds, start = self._rounds, self._now
+        end = start + outage.lasts
+        if traffic in ("workload", "flood"):
+            (rounds.flood if traffic == "flood" else rounds.run_workload)(start)
+            yield Until(end, self._is_over)
+            return
+        if traffic == "rest":
+            rounds.rest(start)
+        else:
+            rounds.write(start, witnesses=WITNESSES)
+        yield Until(start + int(LAST_ROUND * outage.lasts), self._has_changed)
+        if not self._has_changed():
+            rounds.round(self._now)
+            yield Until(end, self._has_changed)
+        if self._has_failed_over and not self._is_over():
+            failover = self._now
+            rounds.round(failover)
+            yield Until(failover + self._scale // 2, lambda: rounds.is_done or self._is_over())
+            yield Until(failover + outage.linger if outage.linger else end, self._is_over)
+
+    def _is_current(self, unit: int) -> bool:
+        return self._current is not None and self._current.fault.unit == unit
+
+    def _is_over(self) -> bool:
+        return self._current is None
+
+    def _has_changed(self) -> bool:
+        return self._has_failed_over or self._is_over()

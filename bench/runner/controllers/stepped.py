@@ -1,0 +1,96 @@
+"""The base of the courses that choose their own faults, and are written as one step after the other."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from itertools import count
+from typing import Any, Final
+
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.support.units import SECOND
+
+from ...definition.generators import DONE, Context, Generator, Step, Update
+from ...definition.test import Test
+from ...runtimes.actions import Action, Inject
+from .interface import Until
+from .plan_clock import NEVER
+
+UNTIL_UNDONE: Final = 3600 * SECOND
+"""The length of a fault that the course ends itself."""
+
+Steps = Iterator[Until]
+
+
+class SteppedController(ABC):
+    """A `FaultController`, and also the generator of the fault phase, which ends with the last step.
+
+    Its faults are numbered from `first`. `patience` is its longest wait (nanoseconds).
+    """
+
+    warnings: Final = ()
+
+    def __init__(self, test: Test, generator: Generator, first: int, patience: int) -> None:
+        self._generator = generator
+        self._units = count(first)
+        self._patience = patience
+        self._length = NEVER if test.open_ended else test.time
+        self._now = self._end = 0
+        self._outbox: list[Action] = []
+        self._steps = self._course()
+        self._until: Until | None = Until(0)
+        """The time or condition that ends the present step. None once the course is over."""
+
+    def begin(self, now: int) -> None:
+        self._now, self._end = now, now + self._length
+
+    def end(self) -> None:
+        self._until = None
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        raise AssertionError("a plan that chooses its faults has no outages")
+
+    def actions(self, now: int) -> list[Action]:
+        self._now = now
+        if now >= self._end:
+            self.end()
+        while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
+            self._until = next(self._steps, None)
+        actions, self._outbox = self._outbox, []
+        return actions
+
+    def wake(self, now: int, latest: int) -> int:
+        return latest if self._until is None else min(latest, self._until.time, self._end)
+
+    def deadline(self, now: int) -> int:
+        return now if self._until is None else now + self._patience
+
+    @abstractmethod
+    def began(self, unit: Unit, now: int) -> bool: ...
+
+    @abstractmethod
+    def ended(self, unit: int, now: int) -> None: ...
+
+    def failed_over(self, unit: int, now: int) -> None:  # noqa: B027
+        """Only outages are told of this."""
+
+    def crashed(self, excuse: str) -> None:
+        """Further faults would only hide the cause of a crash."""
+        if not excuse:
+            self.end()
+
+    def next(self, context: Context) -> Step:
+        return DONE if self._until is None else self._generator.next(context)
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+    @abstractmethod
+    def _course(self) -> Steps: ...
+
+    def _inject(self, **fields: Any) -> int:
+        """Begin a fault, and return its number."""
+        fault = Fault(unit=next(self._units), at=self._now, **fields)
+        self._outbox.append(Inject(fault))
+        return fault.unit
+
+    def _sleep(self, time: int) -> Steps:
+        yield Until(self._now + time)

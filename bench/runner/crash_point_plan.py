@@ -1,0 +1,42 @@
+"""Validates, runs and describes a plan with crash-point injection."""
+
+from collections.abc import Sequence
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.plan import Plan
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import System
+
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .controllers.crash_points import CrashPointController
+from .plan_kind import PlanKind, Steering
+from .preparation import PreparedRun
+from .requests.crash_points import CrashPointRequests
+from .requests.read_only import reads_of
+
+
+class CrashPointPlan(PlanKind):
+    def validate(self, prepared: PreparedRun) -> None:
+        if not prepared.system.fault_model.traced:
+            raise UsageError(
+                "crash-point injection requires an external program in simulated mode: use --mode simulated"
+            )
+
+    def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
+        assert plan.aim is not None
+        pace = max(search_tuning.SLOW, workload.pace(test))
+        requests = CrashPointRequests(
+            calls.faults, reads_of(workload, calls), pace, stream(test.seed, "workload", "pace")
+        )
+        course = CrashPointController(test, plan.aim, system.fault_model, requests, first=len(plan.faults))
+        return Steering(course, aimer=course.aimer)
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        return "crash-point injection"
+
+    def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
+        assert plan.aim is not None
+        return plan.aim.most / max(1, sum(each.place is not None for each in effects))

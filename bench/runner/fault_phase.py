@@ -1,0 +1,274 @@
+"""The start and end of each scheduled fault, on the schedule clock (controllers/plan_clock.py)."""
+
+import heapq
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import cycle, islice
+
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender, planned_sites
+from splitbrain.nemesis.pacing import FaultPacer
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.planning.outages import MARGIN
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import System
+
+from ..definition.catalogue import is_users
+from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from ..runtimes.actions import Action, Arm, Follow, Inject, Listen, Undo
+from ..runtimes.registry import kind_of
+from .controllers.interface import FaultController
+from .controllers.outage import Outages, Rationed
+from .controllers.plan_clock import NEVER, PlanClock
+from .controllers.scenario import ScenarioController
+from .former_triggers import with_former_triggers
+from .plan_kind import plan_kind
+from .preparation import deploy
+from .requests.backoff import Backoff
+from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
+from .requests.pending_reads import PendingReads
+from .requests.read_only import OnlyReads, reads_of
+from .requests.scenario import Rounds, plain_writes
+from .requests.suspension import WhileStalling
+
+
+def fault_phase(
+    test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
+) -> "tuple[FaultPhase, Generator]":
+    """The timeline of the faults, and the requests of clients meanwhile."""
+    if test.schedule and not test.rules.triggers_select_roles:
+        plan = with_former_triggers(plan)
+    outline = plan.outline
+    pace, real_time = int(workload.pace(test) * outline.stretch), not kind_of(system, test).repeatable
+    outages = Outages(test, plan.faults, outline, real_time=real_time)
+    staller = _staller(test, system, plan)
+    kind = plan_kind(plan)
+    guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None
+    if guard is not None and not is_users(test.workload):
+        calls = replace(calls, faults=FreeKeys(guard, calls.faults))
+    steering = kind.steering(test, system, workload, calls, plan)
+    watch: list[Action] = [Follow(steering.aimer if steering else None, staller)] if system.fault_model.traced else []
+    if steering is not None:
+        if steering.packets is not None:
+            watch.append(Listen(steering.packets))
+        phase = FaultPhase(plan, steering.course, PlanClock(outages, None), watch, guard)
+        return phase, steering.course if guard is None else GuardReads(guard, steering.course)
+    if outline.scenarios:  # There is no schedule that would have to wait, so the plan's clock never stands.
+        course = _scenario_course(test, system, workload, calls, plan)
+        return FaultPhase(plan, course, PlanClock(outages, None)), Limit(test.operations, course)
+    requests = calls.faults
+    if (last := outline.writes_until) and (reads := reads_of(workload, calls)):
+        requests = OnlyReads(requests, reads, lambda: outages.finished >= last)
+    if test.requests:
+        requests = Timetable(request for request in test.requests if request.at is not None)
+    else:
+        is_suite = workload.measure_suite is not None and not calls.warms_up and test.rules.runs_as_docker
+        random = stream(test.seed, "workload", "pace")
+        requests = Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
+    if guard is not None:
+        requests = Limit(test.operations, GuardReads(guard, requests))
+    if staller is not None and not plan.faults:
+        requests = WhileStalling(staller, requests)
+    if outline.backs_off:
+        requests = Backoff(requests)
+    paced = real_time and not test.schedule and not system.fault_model.interval
+    pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if paced else None
+    phase = FaultPhase(plan, outages, PlanClock(outages, pacer), watch, guard)
+    if test.is_counted or any(fault.outage for fault in plan.faults):
+        return phase, Rationed(outages, requests)
+    return phase, TimeLimit(outline.time, requests)
+
+
+def _staller(test: Test, system: System, plan: Plan) -> ThreadSuspender | None:
+    if not (plan.stalls or planned_sites(plan)):
+        return None
+    return ThreadSuspender(
+        plan, None if test.beyond_tolerance else system.fault_model, deploy(system, test).groups, test.seed
+    )
+
+
+def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> KeyGuard | None:
+    """Only for the replicas of a simulated database. Faults or requests that the user has chosen are left alone."""
+    is_chosen = test.requests or test.schedule
+    if is_chosen or not (test.rules.guards_keys and system.database and system.fault_model.traced):
+        return None
+    reads, contacts = reads_of(workload, calls), contacts_of(test, system)
+    return KeyGuard(PendingReads(reads, contacts)) if len(reads) > 1 and len({*contacts}) > 1 else None
+
+
+def contacts_of(test: Test, system: System) -> list[str]:
+    """The server that each thread's client is given."""
+    groups = {} if system.database is None else system.database.groups
+    asked = [name for name, group in deploy(system, test).groups.items() if not groups or groups[group].clients]
+    return list(islice(cycle(asked), test.clients))
+
+
+def _scenario_course(test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> ScenarioController:
+    pace, scale = workload.pace(test), plan.outline.scale
+    rounds = Rounds(
+        Backoff(Stagger(pace, stream(test.seed, "workload", "pace"), calls.faults)),
+        reads_of(workload, calls),
+        plain_writes(calls),
+        pace=pace,
+        slowest=scale // 6,
+        random=stream(test.seed, "workload", "rounds"),
+    )
+    patience = system.fault_model.liveness or MARGIN * scale
+    writers = 1 if system.fault_model.failover else test.servers  # Without a leader, each server takes writes.
+    return ScenarioController(plan, rounds, patience=patience, writers=writers, seed=test.seed)
+
+
+class FaultPhase:
+    """Decides when to begin and end the faults of a plan. Times are nanoseconds of the world's clock.
+
+    `units` are the faults that have begun. `timeouts` are the longer timeouts of clients under the active faults, by
+    unit. `due_at` is when each fault was injected or armed. `first` are the actions with which the phase begins.
+    """
+
+    __slots__ = (
+        "_added", "_added_units", "_armed", "_due", "_first", "_guard", "_left", "_over", "_undo",
+        "clock", "course", "due_at", "timeouts", "units",
+    )  # fmt: skip
+
+    def __init__(
+        self,
+        plan: Plan,
+        course: FaultController,
+        clock: PlanClock,
+        first: Sequence[Action] = (),
+        guard: KeyGuard | None = None,
+    ) -> None:
+        self._guard = guard
+        self._first = list(first)
+        self.course = course
+        self.clock = clock
+        self.due_at: dict[int, int] = {}
+        self.timeouts: dict[int, int] = {}
+        self.units: dict[int, Unit] = {}
+        self._left = {fault.unit for fault in plan.faults if fault.after_heal or fault.in_outage or fault.outage}
+        self._added_units = plan.added
+        timed = sorted(
+            (each.begins, each.unit, each) for each in plan.faults if not (each.after_heal or each.in_outage)
+        )
+        self._due = [each for each in timed if each[1] not in plan.added]
+        """The faults to come, by the time of the plan."""
+        self._added = [each for each in timed if each[1] in plan.added]
+        """The same by the time of the world."""
+        self._armed: dict[int, Fault] = {}
+        self._undo: list[tuple[int, int]] = []
+        self._over = False
+
+    def begin(self, now: int) -> None:
+        """The time 0 of the plan is now."""
+        self.clock.begin(now)
+        self.course.begin(now)
+
+    def wake(self, now: int) -> int:
+        """When to call `next` again at the latest, or NEVER."""
+        wake = self._undo[0][0] if self._undo else NEVER
+        if self._due and not self.clock.stands:
+            wake = min(wake, self.clock.when(self._due[0][0]))
+        if self._added:
+            wake = min(wake, self._added[0][0])
+        if self._undo or self._armed:
+            wake = min(wake, self.clock.limit)
+        return self.course.wake(now, wake)
+
+    @property
+    def left(self) -> frozenset[int]:
+        """The units that the run did not come to, or whose moment never came."""
+        return frozenset({*self._left, *self._not_due_yet()} - self.units.keys())
+
+    def next(self, now: int) -> list[Action]:
+        """The actions that are due."""
+        clock, actions = self.clock, self.course.actions(now)
+        if self._first:
+            actions, self._first = self._first + actions, []
+        if (self._undo or self._armed) and now >= clock.limit:
+            clock.wait_for_service()
+            actions += self._interrupt()
+        while self._undo and self._undo[0][0] <= now:
+            unit = heapq.heappop(self._undo)[1]
+            if self._armed.pop(unit, None):
+                self._left.add(unit)
+            actions.append(Undo(unit))
+        while self._due and self._due[0][0] <= clock.time and not clock.stands:
+            actions += self._start(heapq.heappop(self._due)[2], now)
+        while self._added and self._added[0][0] <= now:
+            actions += self._start(heapq.heappop(self._added)[2], now)
+        return actions
+
+    def began(self, unit: Unit, now: int) -> list[Action]:
+        """A fault has begun. It is undone at once if it came too late to end with the others."""
+        fault = unit.fault
+        self.units[fault.unit] = unit
+        self.due_at.setdefault(fault.unit, fault.begins)  # The course has chosen it, with a time of the world.
+        self._armed.pop(fault.unit, None)
+        if fault.after_heal:
+            return []  # It ends with its phase.
+        if self._guard is not None and fault.family != "stall":
+            self._guard.began(unit)
+        if fault.timeout and fault.family != "patient-clients":
+            self.timeouts[fault.unit] = fault.timeout
+        if self.course.began(unit, now):
+            return []
+        if self._over or self.clock.waits_for_service:
+            return [Undo(fault.unit)]
+        heapq.heappush(self._undo, (now + fault.lasts, fault.unit))
+        return []
+
+    def ended(self, unit: int, now: int) -> None:
+        """A fault has ended."""
+        self.timeouts.pop(unit, None)
+        self.course.ended(unit, now)
+        if self._guard is not None:
+            self._guard.ended(unit, now)
+
+    def succeeded(self) -> None:
+        """An operation has succeeded."""
+        self.clock.succeeded(self._due[0][0] if self._due else None)
+
+    def end(self) -> None:
+        """The heal begins: no further fault is due."""
+        self._left.update(self._armed, self._not_due_yet())
+        self.course.end()
+        self._armed.clear()
+        self._due.clear()
+        self._added.clear()
+        self._undo.clear()
+
+    def healed(self) -> None:
+        """All faults are over."""
+        self._over = True
+        self.clock.stop_waiting()
+        self._undo.clear()
+
+    def _not_due_yet(self) -> list[int]:
+        return [unit for _, unit, _ in (*self._due, *self._added)]
+
+    def _start(self, fault: Fault, now: int) -> list[Action]:
+        """The time of a fault has come."""
+        if fault.unit in self.units:
+            return []  # Its trigger came while it was being disarmed.
+        self.due_at[fault.unit] = now
+        if isinstance(fault.at, int) and fault.outage:
+            self.course.is_due(fault, now)
+            return []
+        if isinstance(fault.at, int):
+            return [Inject(fault)]
+        self._armed[fault.unit] = fault
+        if fault.by:
+            by = fault.by if fault.unit in self._added_units else self.clock.when(fault.by)
+            heapq.heappush(self._undo, (by, fault.unit))
+        return [Arm(fault)]
+
+    def _interrupt(self) -> list[Action]:
+        """End the active faults. Those with a trigger are armed again when faults go on."""
+        actions: list[Action] = [*map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))]
+        self._undo.clear()
+        for fault in self._armed.values():
+            heapq.heappush(self._due, (self.clock.time, fault.unit, fault))
+        self._armed.clear()
+        return actions

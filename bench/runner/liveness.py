@@ -1,0 +1,251 @@
+"""Checks that every client gets an answer to every kind of operation after the faults are healed."""
+
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
+from .requests.read_before_write import ReadBeforeWrite
+
+
+class Probes:
+    """A generator that makes every thread invoke each of its probes until one is ok, for at most `bound` ns each.
+
+    A probe that ends otherwise is tried anew after a short pause. The pauses grow if it `backs_off`.
+
+    A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
+    has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
+    true gives up at its first failure, because its own server is gone. The operations named in `slow` have the whole
+    bound for one try. No probe changes a key of `key_reads` until that read has succeeded.
+    """
+
+    PAUSE = 50 * MILLISECOND
+
+    def __init__(
+        self,
+        probes: Mapping[int, Sequence[Callable[[], Request]]],
+        bound: int,
+        timeout: int | None = None,
+        is_stranded: Callable[[int], bool] = lambda thread: False,
+        *,
+        backs_off: bool = False,
+        slow: Collection[str] = (),
+        key_reads: Sequence[Request] = (),
+    ) -> None:
+        self._guard = ReadBeforeWrite(key_reads)
+        self._backs_off = backs_off
+        self._slow = slow
+        self._timeout = timeout
+        self._is_stranded = is_stranded
+        self.stranded: set[int] = set()
+        self._missed: dict[tuple[str, str], list[int]] = {}
+        self._bound = bound
+        self._left = {thread: list(its) for thread, its in probes.items()}
+        """The probes that each thread has yet to pass; the first is the current one."""
+        self._f: dict[int, str] = {}
+        self._refused: dict[int, str] = {}
+        self._errors: dict[int, Counter[str]] = {thread: Counter() for thread in probes}
+        """The errors of the tries of each thread's current probe."""
+        self._missed_errors: Counter[str] = Counter()
+        self._tried: dict[int, int] = {}
+        """When each thread first tried its current probe: its time counts from there, however often it is repeated."""
+        self._again: dict[int, int] = {}
+        """When each thread may try again."""
+        self.since: int | None = None
+        """When the first probe of `missed` was first tried."""
+
+    def allow(self, bound: int, timeout: int) -> None:
+        """Change both times, before the first probe."""
+        self._bound, self._timeout = bound, timeout
+
+    @property
+    def missed(self) -> tuple[str, ...]:
+        """A sentence for each kind of operation that was not ok within `bound` of its first try, with the clients whose
+        it was and what they said last, if they were refused."""
+        return tuple(self._sentence(f, why, sorted(threads)) for (f, why), threads in self._missed.items())
+
+    @property
+    def reason(self) -> str:
+        """The operation of the first missed probe, and the error with which the system refused it."""
+        f, refusal = next(iter(self._missed))
+        return f + normalize_message(refusal)
+
+    @property
+    def commonest_error(self) -> str:
+        """The commonest error of the missed probes, apart from those that `missed` quotes; "" if there is none."""
+        return max(self._missed_errors, key=self._missed_errors.__getitem__, default="")
+
+    @property
+    def kinds(self) -> frozenset[str]:
+        """The kinds of operations of which `missed` speaks."""
+        return frozenset(f for f, _ in self._missed)
+
+    def next(self, context: Context) -> Step:
+        waits: list[Wait] = []
+        for thread in context.threads:
+            if thread not in context.free:
+                waits.append(Wait())
+                continue
+            if self._left[thread] and context.now >= self._end(thread, context.now):
+                self._give_up(thread)
+            if not self._left[thread]:
+                continue
+            if context.now >= self._again.get(thread, 0):
+                self._tried.setdefault(thread, context.now)
+                request = self._guard.request(thread, self._left[thread][0])
+                self._f[thread] = request.f
+                return replace(request, thread=thread)
+            waits.append(Wait(self._again[thread]))
+        return soonest(waits)
+
+    def update(self, update: Update) -> None:
+        if update.completion is None:
+            return
+        thread = update.thread
+        self._guard.update(update)
+        if self._guard.has_postponed(thread):  # The inserted read does not count against the probe's bound.
+            self._tried[thread] += update.completion.time - update.op.time
+        elif update.completion.outcome == "ok":
+            del self._left[thread][0]
+            self._tried.pop(thread, None)
+            self._errors[thread].clear()
+        elif self._is_stranded(thread):
+            self.stranded.add(thread)
+            self._left[thread].clear()
+        else:
+            refused = update.completion.outcome == "fail" and update.completion.error
+            self._refused[thread] = f": {refused}" if refused else ""
+            if update.completion.error:
+                self._errors[thread][update.completion.error] += 1
+            now, end = update.completion.time, self._end(thread, 0)
+            so_far = now - self._tried[thread] if self._backs_off else 0
+            self._again[thread] = min(now + retry_pause(so_far, end - now), end)
+
+    def deadline(self, thread: int, now: int) -> int:
+        """Until when a try has time that the thread begins now."""
+        if self._timeout is None or self._f.get(thread) in self._slow:
+            return self._end(thread, now)
+        return _deadline(self._tried.get(thread, now), now, self._bound, self._timeout)
+
+    def _end(self, thread: int, now: int) -> int:
+        """Until when the thread's current probe has time; one that begins now has the whole bound."""
+        return self._tried.get(thread, now) + self._bound
+
+    def _sentence(self, f: str, why: str, threads: Sequence[int]) -> str:
+        first, *others = (f"c{thread}" for thread in threads)
+        also = f" (same for {', '.join(others)})" if others else ""
+        return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{why}{also}"
+
+    def _give_up(self, thread: int) -> None:
+        self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
+        del self._left[thread][0]
+        quoted = self._refused.get(thread, "").removeprefix(": ")
+        del self._errors[thread][quoted]
+        self._missed_errors += self._errors[thread]
+        self._errors[thread].clear()
+        tried = self._tried.pop(thread)
+        self.since = tried if self.since is None else self.since
+        self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)
+
+
+class AnyClientProbes:
+    """A generator that asks each probe until some client gets an answer, for at most `bound` ns each.
+
+    It tests that a system serves while servers are away. One client asks first. But its connection may lead to a server
+    that is away, so after half of the bound all clients ask, each try with `timeout` and in a new session.
+    `missed` has a sentence for the probe that nobody got an answer to, and `since` is when it was first tried.
+    `backs_off` and `key_reads` are as for `Probes`.
+    """
+
+    def __init__(
+        self,
+        probes: Sequence[Callable[[], Request]],
+        first: int,
+        bound: int,
+        timeout: int,
+        *,
+        backs_off: bool = False,
+        key_reads: Sequence[Request] = (),
+    ) -> None:
+        self._guard = ReadBeforeWrite(key_reads)
+        self._backs_off = backs_off
+        self.missed: tuple[str, ...] = ()
+        self.since: int | None = None
+        self.all_ask = False
+        self._probes = probes
+        self._first = first
+        self._bound = bound
+        self._timeout = timeout
+        self._passed = 0
+        self._tried: int | None = None
+        """When the current probe was first tried."""
+        self._asking: dict[int, int] = {}
+        """The number of the probe that each thread has invoked last."""
+        self._again: dict[int, int] = {}
+        self._f = self._refused = ""
+
+    @property
+    def reason(self) -> str:
+        """As for `Probes`."""
+        return self._f + normalize_message(self._refused)
+
+    def next(self, context: Context) -> Step:
+        if self.missed or self._passed == len(self._probes):
+            return DONE
+        now = context.now
+        tried = self._tried = now if self._tried is None else self._tried
+        half, end = tried + self._bound // 2, tried + self._bound
+        if now >= end:
+            self.since = tried
+            self.missed = (f"no {self._f} from any client succeeded within {self._bound / SECOND:g} s{self._refused}",)
+            return DONE
+        self.all_ask = self.all_ask or now >= half
+        free = [thread for thread in context.free if self.all_ask or thread == self._first]
+        for thread in free:
+            if now >= self._again.get(thread, 0):
+                request = self._guard.request(thread, self._probes[self._passed])
+                self._asking[thread], self._f = self._passed, request.f
+                return replace(request, thread=thread)
+        return Wait(min([end if self.all_ask else half, *(self._again[thread] for thread in free)]))
+
+    def update(self, update: Update) -> None:
+        completion = update.completion
+        if completion is None or self._asking[update.thread] != self._passed:
+            return
+        self._guard.update(update)
+        if self._guard.has_postponed(update.thread):
+            self._tried = None  # The inserted read was served, so the probe's bound starts now.
+            return
+        if completion.outcome == "ok":
+            self._guard.drop_postponed()
+            self._passed, self._tried, self._refused = self._passed + 1, None, ""
+            return
+        so_far = 0 if self._tried is None or not self._backs_off else completion.time - self._tried
+        left = (self._bound if self.all_ask else self._bound // 2) - so_far
+        self._again[update.thread] = completion.time + retry_pause(so_far, left)
+        if completion.outcome == "fail" and completion.error:
+            self._refused = f": {completion.error}"
+
+    def deadline(self, thread: int, now: int) -> int:
+        """Until when a try has time that the thread begins now."""
+        tried = now if self._tried is None else self._tried
+        if self.all_ask and thread != self._first:
+            return min(now + self._timeout, tried + self._bound)
+        return _deadline(tried, now, self._bound, self._timeout)
+
+
+def retry_pause(so_far: int, left: int) -> int:
+    """The time until the next try of a client that backs off. It has tried for `so_far`, and has the time `left`.
+
+    A refusal is quick but costs CPU time, so pauses grow. Towards the end they shrink again, because a system that
+    recovers just in time has kept its promise.
+    """
+    return max(Probes.PAUSE, min(so_far // 4, left // 2))
+
+
+def _deadline(tried: int, now: int, bound: int, timeout: int) -> int:
+    """The end of a try that begins now, of a probe that was first `tried` then."""
+    return min(max(tried + bound // 2, now + timeout), tried + bound)

@@ -1,0 +1,141 @@
+"""The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.errors import ContractError, OverloadError, WorldError
+from splitbrain.histories.event import Event
+from splitbrain.histories.journal import Journal, MemoryJournal
+from splitbrain.reports.model.record import Finding
+
+from ..checking.live_check import LiveChecker
+from ..runtimes.crash import crash_of, sentence_of
+from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
+from ..runtimes.runtime import Runtime
+from .preparation import PreparedRun
+from .runner import Runner
+
+BY_USER: Final = "the run was interrupted"
+
+
+class Progress(Struct, frozen=True):
+    """How far a run is: its phase, the world's time (nanoseconds), and how many operations were invoked.
+
+    Phases are `starting`, those of the runner (runner.py), and after them what is done with the history. `waits`
+    is what a start waits for, "" where that is not known.
+    """
+
+    phase: str
+    now: int
+    operations: int
+    waits: str = ""
+
+
+class Ending(Struct, frozen=True):
+    """How a run ended."""
+
+    interrupted: str = ""
+    """Why it did not go on to its end; "" if it did."""
+    findings: Sequence[Finding] = ()
+    """The violations that the world found after the last operation."""
+    can_go_on: bool = False
+    """Whether it has only reached the time `until`."""
+    is_overloaded: bool = False
+
+
+class EventRecorder:
+    """Remembers the events of a run, writes them to the journal, if there is one, and shows them to whoever watches."""
+
+    def __init__(self, journal: Journal | None, watch: LiveChecker | None) -> None:
+        self._journal = journal
+        self._watch = watch
+        self._memory = MemoryJournal()
+
+    @property
+    def events(self) -> list[Event]:
+        return self._memory.events
+
+    def write(self, event: Event) -> None:
+        if self._journal is not None:
+            self._journal.write(event)
+        self._memory.write(event)
+        if self._watch is not None:
+            self._watch.event(event)
+
+    def close(self) -> None:
+        if self._journal is not None:
+            self._journal.close()
+
+
+def watch_of(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecker | None:
+    """The watch that ends a run at its first violation, if the test asks for that. Raises as `LiveChecker` does."""
+    test = prepared.test
+    if not test.stop_on_violation:
+        return None
+    is_repeat = bool(test.plan or test.requests)  # It may look for a crash, for which no checker has to follow it.
+    return LiveChecker(prepared.workload.checkers, has_monitors or (is_repeat and _stops_at_symptoms(prepared)))
+
+
+def drive(
+    runner: Runner,
+    world: Runtime,
+    watch: LiveChecker | None,
+    progress: Callable[[Progress], None] | None,
+    prepared: PreparedRun,
+    until: int | None = None,
+) -> Ending:
+    """Drive the run to its end, to the first violation, or to the time `until`, from which a further call goes on.
+
+    Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
+    happens while the nodes start, or in the warm-up of a database. (When the first operation comes depends on the seed,
+    and must not decide.)
+    """
+    if not runner.has_begun:
+        runner.expect(world.restart)
+        runner.begin(world.now if prepared.kind.repeatable else 0)
+    try:
+        if runner.script is not None:
+            runner.script(runner, world, prepared.test)
+        while not runner.done and not (watch and watch.stopped):
+            if until is not None and world.now >= until:
+                return Ending(can_go_on=True)
+            for action in runner.next(world.now):
+                world.perform(action)
+            wake = runner.wake
+            if until is not None and (wake is None or until < wake):
+                wake = until
+            for report in world.advance(wake):
+                runner.handle(report, world.now)
+                if watch is not None:
+                    watch.report(report, world.now)
+            if watch is not None and (
+                world.has_broken_assertion or (_stops_at_symptoms(prepared) and runner.has_failed)
+            ):
+                watch.stop(world.now)
+            if progress is not None:
+                progress(Progress(runner.phase, world.now, runner.operations))
+        return Ending(findings=world.findings() if runner.done else ())
+    except KeyboardInterrupt:
+        return Ending(BY_USER)
+    except OverloadError as error:
+        return Ending(str(error), is_overloaded=True)
+    except WorldError as error:
+        return Ending(f"the run could not continue: {error}")
+    except OSError as error:
+        if not (runner.operations and out_of_files(error)):
+            raise
+        return Ending(f"the run could not continue: {OUT_OF_FILES}")
+    except (ContractError, SystemExit) as error:
+        was_hit = any(each.fault.in_first_start for each in runner.summary.units)
+        if world.now == runner.summary.started_at and not was_hit:
+            raise
+        if runner.phase == "warm-up" and not (runner.summary.crashes or was_hit):
+            raise ContractError(f"before any fault, {sentence_of(error)}") from None
+        runner.handle(crash_of(error), world.now)
+    return Ending()
+
+
+def _stops_at_symptoms(prepared: PreparedRun) -> bool:
+    return prepared.kind.costly and prepared.test.rules.stops_at_symptoms

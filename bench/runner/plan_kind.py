@@ -1,0 +1,77 @@
+"""The interface behind which a run handles the plans of all search strategies, and its implementations by name."""
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection.crash_point_selector import CrashPointSelector
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.metrics.search_cost import RunKind
+from splitbrain.support.loading import resolve
+from splitbrain.systems.system import System
+
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .controllers.stepped import SteppedController
+
+if TYPE_CHECKING:
+    from .preparation import PreparedRun
+
+
+class Entry(NamedTuple):
+    """`field` is the field of `Plan` with the strategy's parameters. A plan sets at most one of these fields."""
+
+    field: str
+    home: str
+
+
+PLAN_KINDS: Final[dict[RunKind, Entry]] = {
+    "aimed": Entry("aim", "splitbrain.bench.runner.crash_point_plan:CrashPointPlan"),
+    "walk": Entry("walk", "splitbrain.bench.runner.churn_plan:ChurnPlan"),
+    "stall": Entry("stalls", "splitbrain.bench.runner.suspension_plan:StallPlan"),
+}
+"""The classes are loaded late, because a run with random faults needs none."""
+
+
+class Steering(NamedTuple):
+    """A course that chooses faults and requests during the run, and the observers that the world must notify."""
+
+    course: SteppedController
+    aimer: CrashPointSelector | None = None
+    packets: PacketCount | None = None
+
+
+class PlanKind:
+    """How a plan is run. The defaults apply to a plain fault schedule."""
+
+    guards_keys = True
+    """Whether keys are protected from writes after a fault, until every server was read (requests/key_guard.py)."""
+
+    def validate(self, prepared: "PreparedRun") -> None:
+        """Raises UsageError if the plan does not fit the test."""
+
+    def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering | None:
+        """None if the run follows the plan's fault schedule."""
+        return None
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        """The faults for the header of a run. `scheduled` describes the fault schedule."""
+        return scheduled
+
+    def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float | None:
+        """The length of a shortened plan relative to the original run. None if the requests determine it."""
+        return None
+
+
+def plan_kind(plan: Plan) -> PlanKind:
+    name = strategy_name(plan)
+    return resolve(PLAN_KINDS[name].home)() if name in PLAN_KINDS else PlanKind()
+
+
+def strategy_name(plan: Plan | Mapping[str, Any] | None) -> RunKind:
+    """The strategy of a plan, or of its stored form."""
+    for name, (field, _) in PLAN_KINDS.items():
+        if plan.get(field) if isinstance(plan, Mapping) else getattr(plan, field, None):
+            return name
+    return "drawn"

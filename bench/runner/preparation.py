@@ -1,0 +1,238 @@
+"""Prepares a run: the system and workload that a test names, the nodes, and the plan."""
+
+import os
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.family import OF_APPLICATIONS
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.planning.parameters import Parameters
+from splitbrain.nemesis.planning.planner import draw_plan, plan_with
+from splitbrain.nemesis.schedule_file import is_plan, load_schedule, require_sense
+from splitbrain.nemesis.selection import SIMULATED, SWARM, is_swarm, parse
+from splitbrain.systems.groups import defines, tells_roles
+from splitbrain.systems.system import Deployment, System
+
+from ..definition import catalogue
+from ..definition.test import TASK_ORDERS, Test
+from ..definition.workload import Workload
+from ..runtimes.capabilities import require_families, require_not_lacking, require_rejections, require_world
+from ..runtimes.kind import RuntimeKind
+from ..runtimes.network_advice import network_advice
+from ..runtimes.nodes.host import messages_of
+from ..runtimes.provenance import Provenance, commits_of
+from ..runtimes.registry import kind_of
+from .plan_kind import plan_kind
+
+
+@dataclass(frozen=True)
+class PreparedRun:
+    """All that a run needs before it starts."""
+
+    test: Test
+    system: System
+    workload: Workload
+    deployment: Deployment
+    plan: Plan
+    kind: RuntimeKind
+
+
+def prepare(
+    test: Test, recorded: Plan | tuple[Fault, ...] | None = None, *, pcap: bool = False, keep_data: bool = False
+) -> PreparedRun:
+    """Build the nodes of the test, and have its plan drawn, unless the test has one or one was `recorded`.
+
+    Raises UsageError if the test names what does not exist or cannot be done, ContractError if the system gives no
+    nodes.
+    """
+    system, workload, kind = _resolved(test)
+    abilities = kind.abilities(test)
+    require_world(abilities, test, network_advice, capture=pcap, keep_data=keep_data)
+    deployment = deploy(system, test)
+    plan = test.plan if recorded is None else recorded
+    if plan is None:
+        test = scheduled(test, deployment)
+        require_rejections(abilities, test.schedule)
+        require_families(abilities, test, families(test, system, deployment, kind), network_advice)
+        return PreparedRun(test, system, workload, deployment, _drawn(test, system, workload, deployment, kind), kind)
+    if not isinstance(plan, Plan):
+        plan = plan_with(plan, _parameters(test, system, workload, deployment, kind))
+    if plan.added:
+        require_sense(plan.faults, _nodes(test, deployment), "plan", only=plan.added)
+    prepared = PreparedRun(test, system, workload, deployment, plan, kind)
+    plan_kind(plan).validate(prepared)
+    require_families(abilities, test, {fault.family for fault in plan.faults}, network_advice)
+    require_rejections(abilities, plan.faults)
+    return prepared
+
+
+def plan_of(test: Test) -> Plan:
+    """The plan of a test, also if its world cannot run here. Raises as `prepare` does."""
+    system, workload, kind = _resolved(test)
+    return test.plan or _drawn(test, system, workload, deploy(system, test), kind)
+
+
+def resolve(test: Test) -> tuple[System, Workload]:
+    """The system and workload that a test names. Raises UsageError for whatever does not exist or does not fit."""
+    system, workload, _ = _resolved(test)
+    return system, workload
+
+
+def deploy(system: System, test: Test) -> Deployment:
+    """The nodes of the test. Raises ContractError if the system does not give them."""
+    try:
+        deployment = system.deploy(test.servers, test.bug)
+    except Exception as error:
+        raise ContractError(f"{test.system}: deploy failed: {type(error).__name__}: {error}") from error
+    if not isinstance(deployment, Deployment):
+        raise ContractError(f"{test.system}: deploy returned a {type(deployment).__name__}, not a Deployment")
+    alone = next((name for name in deployment.servers if name not in deployment.groups), None)
+    if alone is not None:
+        raise ContractError(f"{test.system}: deploy returned no group for {alone}: add it to `groups`")
+    if test.task_order not in TASK_ORDERS:
+        raise UsageError(f"task_order must be {' or '.join(TASK_ORDERS)}, not {test.task_order!r}")
+    if test.task_order == "fixed":
+        if deployment.platform is None:
+            raise UsageError("--task-order applies only to asyncio services in simulated mode: remove it")
+        deployment.platform.fix_task_order()
+    if deployment.platform is not None and ":" in test.workload:
+        deployment.platform.know_reads(catalogue.workload(test.workload).changes_nothing)
+    chosen = {name: value for name, value in test.options if name in deployment.client_options}
+    return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
+
+
+def scheduled(test: Test, deployment: Deployment) -> Test:
+    """Read the faults from the file that the test names, if it does, into the test.
+
+    Raises UsageError for faults that make no sense.
+    """
+    if not test.schedule and not is_plan(test.faults):
+        return test
+    nodes = _nodes(test, deployment)
+    if test.schedule:
+        require_sense(test.schedule, nodes, "schedule")
+        return test
+    schedule = load_schedule(Path(test.faults), nodes)
+    if not schedule:
+        raise UsageError(f"{test.faults}: contains no faults: use --faults none")
+    return msgspec.structs.replace(test, schedule=schedule)
+
+
+def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKind) -> Collection[str]:
+    """The families and patterns of the test's faults.
+
+    Raises UsageError for what the system does not tolerate, and for what the test names and the world lacks.
+    """
+    if kind.own_faults is not None:
+        return kind.own_faults.families(system, test)
+    model = system.fault_model.among(deployment.groups)
+    chosen = {fault.family for fault in test.schedule}
+    names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
+        named = ", ".join(simulated)
+        if kind.repeatable or kind.can_be_simulated:
+            raise UsageError(f"faults: {named}: applies only to Python nodes, not to external programs: remove it")
+        raise UsageError(f"faults: {named} needs the simulator: use --mode simulated, or remove it")
+    has_everyday_faults = model.application and model.traced and test.rules.runs_as_docker
+    if not has_everyday_faults and (own := [name for name in OF_APPLICATIONS if name in names]):
+        raise UsageError(f"faults: {', '.join(own)}: applies only to applications in simulated mode: remove it")
+    if not model.traced and (traced := [name for name in ("idle", "stall") if name in names]):
+        raise UsageError(f"faults: {traced[0]} applies only to external programs in simulated mode: remove it")
+    if "stall" in chosen:
+        parse("stall", model, beyond_tolerance=test.beyond_tolerance)
+    if chosen or test.faults != SWARM:
+        in_swarm = (
+            () if chosen or not is_swarm(test.faults) else parse(SWARM, model, beyond_tolerance=test.beyond_tolerance)
+        )
+        require_not_lacking(kind.abilities(test), [name for name in names if name not in in_swarm])
+    return names
+
+
+def provenance_of(test: Test) -> Provenance:
+    """The code that a run of the test would depend on here and now. Raises as `resolve` does."""
+    system, _, kind = _resolved(test)
+    from ..definition.user_files import hashes, named_paths  # A run that is not kept does without it.
+
+    of_world = kind.provenance(system, test)
+    python_path = "" if catalogue.bundled(test.system) else os.environ.get("PYTHONPATH", "")
+    paths = named_paths(test)
+    commits = of_world.commits if "system" in of_world.commits else commits_of([*map(Path, paths)])
+    return msgspec.structs.replace(of_world, commits=commits, files=hashes(test), paths=paths, python_path=python_path)
+
+
+def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
+    tested = catalogue.system(test.system, test.world, test.workload, test.options)
+    chosen = catalogue.workload(test.workload, tested)
+    if ":" not in test.workload and test.workload not in catalogue.served(tested):
+        raise UsageError(
+            f"{tested.name} does not support the workload {test.workload}: "
+            f"choose {' or '.join(catalogue.served(tested))}, or pass your own as module:attribute"
+        )
+    judges_itself = tested.database and any(defines(tested.database, each) for each in ("checks", "differences"))
+    if not chosen.checkers and not judges_itself:
+        raise UsageError(f"the workload {test.workload} has no checkers: add at least one to `checkers`")
+    if test.bug is not None:
+        catalogue.bug(tested, test.bug)
+    for name, value in test.options:
+        catalogue.option(tested, test.workload, name, value)
+    kind = kind_of(tested, test)
+    return kind.fit(tested, test), chosen.of(test, tested.level(dict(test.options))), kind
+
+
+def _nodes(test: Test, deployment: Deployment) -> list[str]:
+    return [*deployment.servers, *(f"c{thread}" for thread in range(test.clients))]
+
+
+def _drawn(test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind) -> Plan:
+    parameters = _parameters(test, system, workload, deployment, kind)
+    if kind.own_faults is None:
+        return draw_plan(parameters)
+    return plan_with(test.schedule or kind.own_faults.plan(system, test), parameters)
+
+
+def _suite_length(test: Test, workload: Workload) -> int | None:
+    alone = workload.measure_suite(test) if workload.measure_suite else None
+    if alone is None:
+        return None
+    from .suite_length import suite_length  # It prepares a test itself, and only applications need it.
+
+    return suite_length(alone)
+
+
+def _parameters(
+    test: Test, system: System, workload: Workload, deployment: Deployment, kind: RuntimeKind
+) -> Parameters:
+    database = system.database
+    suite = _suite_length(test, workload)
+    return Parameters(
+        seed=test.seed,
+        version=test.planner,
+        faults=test.faults,
+        schedule=test.schedule,
+        beyond_tolerance=test.beyond_tolerance,
+        has_upgrade=bool(test.upgrade),
+        servers=test.servers,
+        operations=test.operations,
+        rate=test.rate,
+        has_requests=bool(test.requests),
+        time=max(test.time, workload.lasts(test)),
+        timeout=test.timeout,
+        open_ended=test.open_ended,
+        expected=suite or workload.lasts(test),
+        suite=suite,
+        sudden_ends=workload.sudden_ends,
+        model=system.fault_model,
+        names=tuple(deployment.servers),
+        groups=deployment.groups,
+        messages=messages_of({**deployment.servers, "a client": deployment.client}),
+        is_service=deployment.platform is not None,
+        tells_roles=system.fault_model.leaders if database is None else tells_roles(database),
+        is_inspected=kind.inspect is not None,
+        can_reset=database is not None and kind.abilities(test).can_reset,
+    )

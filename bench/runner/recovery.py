@@ -1,0 +1,207 @@
+"""Plans the requests after the heal, and judges liveness by their answers."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from statistics import median_low
+from typing import Final
+
+from splitbrain.checkers.stats import displayed_error
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.reports.model.record import Liveness
+from splitbrain.support.units import SECOND
+from splitbrain.systems.system import System
+
+from ..definition.catalogue import TESTS
+from ..definition.generators import After, Each, Request
+from ..definition.test import Test
+from ..definition.workload import Calls
+from .faults_after_heal import Absence, Asked, after_heal, is_stranded, try_timeout
+from .liveness import Probes
+from .patient_clients import ExtendedTimeouts
+from .phase import Phase
+from .requests.final import FinalRequests
+from .requests.final_reads import FinalReads
+
+TRIES: Final = 3
+"""A test program that hangs after the heal is ended, so that the time suffices for so many tries."""
+
+
+class Recovery:
+    """The phases after the heal, and whether the system served its clients in them.
+
+    If there are `reads`, clients ask only these until the absences are over. `units` are the faults that have begun
+    so far, and `patience` knows the operations that were still open at the heal. The runner keeps both up to date.
+    `key_reads` has a read for each key, which must succeed before a probe may overwrite that key.
+    """
+
+    def __init__(
+        self,
+        test: Test,
+        system: System,
+        calls: Calls,
+        plan: Sequence[Fault],
+        reads: Sequence[Request],
+        units: Mapping[int, Unit],
+        patience: ExtendedTimeouts,
+        key_reads: Sequence[Request],
+    ) -> None:
+        self.promised = None if test.beyond_tolerance else system.fault_model.liveness
+        self.bound = test.timeout if self.promised is None else self.promised
+        """How long after the heal a client may have to wait (nanoseconds)."""
+        self.answered: set[str] = set()
+        """The kinds of operations that were ok at least once in the run."""
+        self._runs_programs = test.workload == TESTS and test.rules.runs_as_docker
+        self._lengths: dict[str, list[int]] = {}
+        """How long the test programs of an application have taken."""
+        self._test = test
+        self._calls = calls
+        self._units = units
+        self._patience = patience
+        self._threads = range(test.clients)
+        self._is_stranded = partial(is_stranded, test, system)
+        has_sessions = system.processes is not None or system.fault_model.foreign
+        self._try_timeout = try_timeout(test, self.bound) if has_sessions else None
+        self._backs_off = test.rules.probes_back_off and (system.fault_model.sockets or system.fault_model.traced)
+        self._slow = _only_final(calls) if test.requests else set()
+        self._key_reads = key_reads if test.rules.reads_every_key and not test.requests else ()
+        probes, self._absences = after_heal(
+            test, calls, plan, self.bound, self._by_each, reads, backs_off=self._backs_off, key_reads=self._key_reads
+        )
+        self._probed = any(probes.values()) or not (test.requests or self._runs_programs)
+        self._probes = [self._by_each(probes)]
+        """The probes right after the heal. If these only read, the workload's own follow after the absences."""
+        if reads:
+            self._probes.append(self._by_each(dict.fromkeys(self._threads, calls.probes)))
+
+    def succeeded(self, op: Invocation, now: int) -> None:
+        self.answered.add(op.f)
+        if self._runs_programs:
+            self._lengths.setdefault(op.f, []).append(now - op.time)
+
+    def begin(self) -> None:
+        """The heal begins. A slow test program is no slow recovery, so each client gets time to run it in its turn."""
+        if self._runs_programs and self.bound:
+            slowest = max(map(median_low, self._lengths.values()), default=0)
+            self.bound *= 1 + TRIES * len(self._threads) * slowest // self.bound
+            self._probes[0].allow(self.bound, min(self._test.timeout, self.bound // TRIES))
+
+    def phases(self, is_read: Callable[[Invocation], bool]) -> list[Phase]:
+        """The probes, the absences, and the workload's final requests."""
+        calls = self._calls
+        probes, *later = self._probes
+        away = [phase for each in self._absences for phase in each.phases()]
+        if self._test.requests:
+            return [Phase("probes", After(calls.settle, probes), probes.deadline), *away]
+        if later:
+            away.append(Phase("probes", later[0], later[0].deadline))
+        elif calls.final and any(each.fault.until_served for each in self._absences):
+            # The final requests have few tries, so each client first finds the servers that have come back.
+            back = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
+            away.append(Phase("away", back, back.deadline))
+        final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
+        timeout = max(self._test.timeout, self.bound)
+        if self._test.rules.reads_every_key and self.promised is not None:
+            final = FinalReads(final, is_read, timeout, has_failed=lambda: self.unserved() is not None)
+        elif self._test.rules.repeats_final_reads:
+            final = FinalRequests(final, is_read, timeout)
+        return [
+            Phase("probes", probes, probes.deadline),
+            *away,
+            Phase("final", After(calls.settle, final), lambda thread, now: now + timeout),
+        ]
+
+    def liveness(self, *, has_lost_servers: bool, is_over: bool) -> Liveness:
+        """The verdict so far. `is_over` says whether the run came to the end of all probes."""
+        if has_lost_servers:
+            return _not_judged("not checked: servers were lost")
+        if self.promised is None:
+            return _not_judged("not checked: the system declares no `liveness` bound")
+        if (unserved := self.unserved()) is not None:
+            return unserved
+        if not self._probed and self._runs_programs:
+            return _not_judged("in this run, only the checks test the recovery")
+        if not self._probed:
+            return _not_judged("the workload has no requests that test the recovery")
+        if not is_over:
+            return _not_judged("the run ended before liveness was checked")
+        if missed := next((each for each in self._absences if each.probes.missed), None):
+            gone = " and ".join(self._units[missed.fault.unit].nodes)
+            return _not_judged(f"not checked: all clients depend on {gone}, which was unavailable; use more --clients")
+        away = [" ".join(unit.nodes) for unit in self._units.values() if unit.fault.until_served and unit.nodes]
+        also = f"; the system also stayed available without {', then without '.join(away)}" if away else ""
+        who = "every client of a remaining server" if any(each.stranded for each in self._probes) else "every client"
+        sentence = f"{who} was served within {self.bound / SECOND:g} s after the faults ended{also}"
+        return Liveness(promised=True, met=True, sentence=sentence)
+
+    def unserved(self) -> Liveness | None:
+        """The first failure to serve clients after the heal, if there was one."""
+        since: int | None
+        notes: list[str] = []
+        if self._patience.unanswered is not None:
+            sentence, since = self._patience.sentence(self.bound), self._patience.unanswered.time
+            reason = f"pending {self._patience.unanswered.f}"
+        elif probes := next((each for each in self._probes if each.missed), None):
+            sentence, *notes = *probes.missed, *self._hints(probes)
+            since = probes.since
+            reason = probes.reason
+        elif failed := next(filter(self._has_failed, self._absences), None):
+            sentence, since = failed.sentence(self._units[failed.fault.unit].nodes), failed.probes.since
+            reason = f"{failed.probes.reason} after {failed.fault.family}"
+        else:
+            return None
+        return Liveness(
+            promised=True,
+            met=False,
+            sentence="; ".join((sentence, *notes)),
+            since=since,
+            reason=reason,
+            summary=sentence,
+            notes=tuple(notes),
+        )
+
+    def _hints(self, probes: Probes) -> Iterator[str]:
+        """Yield facts that help to explain the missed probes."""
+        never = [] if self._test.requests else sorted(probes.kinds - self.answered)
+        if not self.answered:
+            yield "no operation ever succeeded"
+        elif never:
+            yield f"no {' or '.join(never)} ever succeeded (if that is unsupported, choose another --workload)"
+        if error := probes.commonest_error:
+            yield f"most common client error: {displayed_error(error)}"
+
+    def _has_failed(self, absence: Absence) -> bool:
+        """Whether probes were missed. That proves nothing if the absence left no client whose own server is there."""
+        if not absence.probes.missed:
+            return False
+        away = self._units[absence.fault.unit].nodes if absence.fault.until_served else ()
+        return not all(self._is_stranded(thread, (*away, *self._crashed())) for thread in self._threads)
+
+    def _by_each(self, asked: Asked) -> Probes:
+        """Probes that each client must get an answer to, unless its own server has crashed for good."""
+
+        def is_stranded(thread: int) -> bool:
+            return self._is_stranded(thread, self._crashed())
+
+        return Probes(
+            asked,
+            self.bound,
+            self._try_timeout,
+            is_stranded,
+            backs_off=self._backs_off,
+            slow=self._slow,
+            key_reads=self._key_reads,
+        )
+
+    def _crashed(self) -> list[str]:
+        return [node for unit in self._units.values() if unit.fault.family == "crash" for node in unit.nodes]
+
+
+def _only_final(calls: Calls) -> set[str]:
+    """The kinds of operations that are final and no probes. A shrunk test must give them the time that they had."""
+    final = {each.f for each in calls.final} if isinstance(calls.final, tuple) else set()
+    return final and final - {probe().f for probe in calls.probes}
+
+
+def _not_judged(reason: str) -> Liveness:
+    return Liveness(promised=False, met=False, sentence=reason)

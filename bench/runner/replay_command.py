@@ -1,0 +1,214 @@
+"""Describes a test for people: its parameters, and the command that runs it again."""
+
+import os
+import sys
+from pathlib import Path
+from typing import Any, Final
+
+from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.selection import NONE, SWARM
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, SAME_SEED
+from splitbrain.support import shell
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..definition import arguments
+from ..definition.arguments import Option
+from ..definition.catalogue import SYSTEMS, TESTS, declared_name, is_simulated_compose_file, workload
+from ..definition.dates import SEEDED
+from ..definition.defaults import UNCAPPED, defaults_of
+from ..definition.hosts import PYTHON, Remote
+from ..definition.mode_names import mode_of
+from ..definition.paths import shown_path
+from ..definition.project import ISOLATED, changes_tests
+from ..definition.test import OPTIONS, Test
+from ..runtimes.registry import runtime_kind_for
+from ..runtimes.runtime import RuntimeLog
+from .plan_kind import plan_kind
+
+FIRST: Final = ("bug", "workload", "faults", "world", "seed")
+"""The options that a reader looks for first in a command."""
+NO_TRACE: Final = RuntimeLog()
+"""What is said of a command in real time, and of one whose replay has differed."""
+
+
+def command(test: Test) -> str:
+    """The shortest command line that runs exactly this test, to be pasted into a shell.
+
+    Of what only Python can say, such as a system in a notebook, it is a line of Python, to be pasted there.
+    """
+    if test.system.startswith("__main__:") or test.trace or test.plan or (test.schedule and not is_plan(test.faults)):
+        of_plan = "from splitbrain import Aim, Outline, Plan, Scene; " if test.plan else ""
+        return f"from splitbrain import *; {of_plan}run({test!r})"
+    isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
+    if implied := runtime_kind_for(test).implied:
+        return shell.join([*_on_cluster(test, implied), *isolated])
+    spelled = {name: _importable(name) for name in (test.system, test.workload)}
+    folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
+    words = [spelled[word][0] if word in spelled else word for word in (test.system, *_options(test))]
+    line = shell.join(["splitbrain", "run", *words, *(() if test.remote is None else _reached(test.remote)), *isolated])
+    return f"PYTHONPATH={shell.quote(folders)} {line}" if folders else line
+
+
+def replay_command(directory: Path, name: str = "replay") -> str:
+    """The command that replays a kept run, or another command that takes a run."""
+    return shell.join(["splitbrain", name, shown_path(directory)])
+
+
+def _importable(name: str) -> tuple[str, str]:
+    """A system or workload as the command line can find it, and the folder that PYTHONPATH then needs, or "".
+
+    pytest, for example, imports `tests/store.py` as `store`. The command line knows only the working directory.
+    """
+    if ":" not in name or ".py:" in name:
+        return name, ""
+    from ..definition.user_files import is_installed, module_file  # Bundled systems do without it.
+
+    file = module_file(name)
+    known = {os.path.realpath(each) for each in (".", *os.environ.get("PYTHONPATH", "").split(os.pathsep))}
+    if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:
+        return name, ""
+    if "/" in file.name:  # a module of a package
+        return name, shown_path(file.folder)
+    return f"{shown_path(file.path)}:{name.rpartition(':')[2]}", ""
+
+
+def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:
+    """The command for a cluster that already runs, without the options that the cluster decides."""
+    probe = test.probe
+    if probe is None:
+        return ["splitbrain", "run", test.system, *_options(test, without=implied)]
+    return [
+        *("splitbrain", "probe", test.system, *_options(test, without=(*implied, "faults"))),
+        *("--before", duration(probe.before), "--after", duration(probe.after)),
+        *(("--undo", probe.undo) if probe.undo else ()),
+        *("--", *probe.command),
+    ]
+
+
+def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
+    words, defaults = [], {} if without else _defaults(test)
+    for name in dict.fromkeys((*FIRST, *OPTIONS)):
+        option, value = OPTIONS[name], getattr(test, name)
+        is_chosen = value not in (None, defaults.get(name, option.usual))
+        if is_chosen and (option.help or name == "seed") and name not in without:
+            words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
+    return words
+
+
+def _defaults(test: Test) -> dict[str, object]:
+    """The values that the command line gives to the options that the command leaves out."""
+    is_compose_file = is_simulated_compose_file(test.system, test.world)
+    usual = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
+    workload = None if test.workload == usual["workload"] else test.workload
+    world = None if test.world == usual["world"] else test.world
+    chosen = dict(defaults_of(test.system, workload, world, test.options))
+    if test.world == "simulated":
+        chosen["network"] = "loopback"  # what a database's `auto` stands for there
+    if test.rules.has_outages and not test.open_ended:
+        del chosen["time"]  # Without --time the run could get longer.
+    if test.is_timed:
+        chosen["operations"] = UNCAPPED
+    elif test.pins_operations:
+        del chosen["operations"]
+    if test.date != SEEDED:
+        del chosen["date"]  # Tomorrow the default is another one.
+    return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}
+
+
+def _written(flag: str, value: Any, option: Option) -> list[str]:
+    """An option with its value, as words of a command line."""
+    if value is True:
+        return [flag]
+    if option.convert is arguments.mode:
+        return [flag, mode_of(value)]
+    if option.convert is arguments.pairs:
+        return [word for name, said in value for word in (flag, f"{name}={said}")]
+    return [flag, duration(value) if option.convert is arguments.duration else str(value)]
+
+
+def _reached(remote: Remote) -> list[str]:
+    """The options that say which hosts there are, and how they are reached."""
+    words = [word for host in remote.hosts for word in ("--host", host)]
+    for option, value in (("--known-hosts", remote.known_hosts), ("--identity", remote.identity)):
+        words += [option, value] if value is not None else []
+    words += [] if remote.check else ["--no-host-key-check"]
+    return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
+
+
+def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | None = None) -> str:
+    """The promise of the command, as words that follow "this". `equal`: whether a repeat was equal, if one ran.
+
+    The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
+    on which no bundled system depends.
+    """
+    kind = runtime_kind_for(test)
+    if not kind.repeatable:
+        return NO_PROMISE
+    if trace.forced:
+        return "runs it again with the same seed, but not exactly, because a program had to be preempted"
+    if trace.unseeded:
+        return f"replays it, except for random numbers generated by native code (in {', '.join(trace.unseeded)})"
+    if equal is None:
+        return NO_PROMISE if kind.machine_note() else SAME_SEED  # With weaker isolation, only a rerun can tell.
+    if not equal:
+        return "runs it again, but a rerun differed, so the system is not deterministic"
+    exact = test.system in SYSTEMS or kind.inspect is None or not sys.flags.hash_randomization
+    return EXACT_REPLAY if exact else "reproduces it, unless a node depends on set iteration order"
+
+
+def facts(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
+    """The test's parameters in the order in which people want to know them."""
+    name = declared_name(test.system)
+    bug = () if test.bug is None else (("bug", test.bug),)
+    asked = pluralize(
+        sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation"
+    )
+    if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
+        asked = f"{pluralize(test.rate, 'operation')} per second" + (
+            "" if test.probe else f" for {duration(test.time)}"
+        )
+    elif test.operations == UNCAPPED:
+        asked = f"operations for {duration(test.time)}"
+    network = (
+        ""
+        if test.network == "loopback"
+        else f" with {test.network}"
+        if test.remote is not None
+        else f" in {test.network}"
+    )
+    network += "" if test.remote is None else f", {pluralize(len(test.remote.hosts), 'host')}"
+    chosen = test.schedule and not is_plan(test.faults)
+    faults = pluralize(len(test.schedule), "scheduled fault") if chosen else test.faults
+    requested = f"{test.workload}, {pluralize(test.clients, 'client')}, {asked} on {pluralize(test.keys, 'key')}"
+    if test.plan is not None and test.plan.chooses_faults:
+        requested = f"{test.workload}, {pluralize(test.clients, 'client')} on {pluralize(test.keys, 'key')}"
+    if test.plan is not None:
+        faults = plan_kind(test.plan).describe(test.plan, faults)
+    if test.trace:
+        faults = f"from a trace of {pluralize(len(test.trace), 'step')}"
+    demands: tuple[tuple[str, str], ...] = ()
+    if ":" in test.workload and (case := workload(test.workload)).script:
+        demands = (("demands", case.summary),) if case.summary else ()
+        requested = f"the case {test.workload.rpartition(':')[2]}, {pluralize(test.clients, 'client')}"
+        faults = "defined by the case"
+    beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
+    return (
+        ("system", test.system if name == test.system else f"{name} ({test.system})"),
+        *bug,
+        ("workload", requested),
+        *demands,
+        ("command", shell.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
+        ("world", f"{test.world}{network}, {pluralize(servers, 'server')}"),
+        *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
+        *((("upgrade", test.upgrade),) if test.upgrade else ()),
+        ("seed", str(test.seed)),
+    )
+
+
+def duration(nanoseconds: int) -> str:
+    """A length of time as the command line takes it: `20s`, `500ms`, `7ns`."""
+    for unit, size in (("s", SECOND), ("ms", MILLISECOND), ("us", 1000)):
+        if nanoseconds % size == 0:
+            return f"{nanoseconds // size}{unit}"
+    return f"{nanoseconds}ns"

@@ -1,0 +1,42 @@
+"""Lets a client whose operations fail rest for a while.
+
+A run has a fixed number of operations. A client that is refused at once, for example by a server that is down, would
+use them all up before a system with slow timers serves again.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.support.units import SECOND
+
+from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
+
+LONGEST: Final = SECOND
+
+
+class Backoff:
+    """The requests of a generator, by the threads that do not rest. A thread rests for as long as it has failed."""
+
+    def __init__(self, generator: Generator) -> None:
+        self._generator = generator
+        self._failing_since: dict[int, int] = {}
+        self._rests_until: dict[int, int] = {}
+
+    def next(self, context: Context) -> Step:
+        ready = tuple(thread for thread in context.free if self._rests_until.get(thread, 0) <= context.now)
+        rests = [Wait(self._rests_until[thread]) for thread in context.free if thread not in ready]
+        step = self._generator.next(Context(context.now, ready, context.threads)) if ready else Wait()
+        if isinstance(step, Request) and step.thread is None:
+            return replace(step, thread=ready[0])
+        return soonest([step, *rests]) if isinstance(step, Wait) else step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+        completion, thread = update.completion, update.thread
+        if completion is None:
+            return
+        if completion.outcome == "ok" or not completion.error:  # A `cas` may fail without an error.
+            self._failing_since.pop(thread, None)
+        else:
+            since = self._failing_since.setdefault(thread, completion.time)
+            self._rests_until[thread] = completion.time + min(LONGEST, completion.time - since)

@@ -1,0 +1,158 @@
+"""The requests of a walk (controllers/churn.py). There are few, and each goes to a chosen server for a reason.
+
+Each batch of writes takes the key that was written longest ago, so a wrong value lasts until each server was read.
+A workload without reads and plain writes of single keys gives its own requests for both.
+"""
+
+from collections import defaultdict, deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from itertools import cycle, islice
+from statistics import median_low
+from typing import Final
+
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import MILLISECOND
+
+from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
+from .pending_reads import PendingReads
+
+RECENT: Final = 9
+"""The latency of a kind of operation is the median of so many."""
+
+
+@dataclass(eq=False)
+class TargetedRequest:
+    """One request for a client of `server`. Without a `request`, the workload makes one.
+
+    `timeout` is in nanoseconds; with None it is that of the test.
+    """
+
+    server: str
+    request: Request | None
+    timeout: int | None
+    is_over: bool = False
+    has_succeeded: bool = False
+
+
+class ChurnRequests:
+    """A generator that carries out errands. `writes` make plain writes, of one key after the other."""
+
+    def __init__(
+        self,
+        workload: Generator,
+        owed: PendingReads,
+        writes: Sequence[Callable[[], Request]],
+        reconfigure: Callable[[], Request] | None,
+    ) -> None:
+        self.owed = owed
+        self.served_at: dict[str, int] = {}
+        """For each server whose last operation has succeeded, when that operation began."""
+        self._workload, self._reconfigure = workload, reconfigure
+        self._writes = cycle(writes) if writes and owed.reads else None
+        self._key: Value = next(iter(owed.reads), None)
+        self._acknowledged = self._key
+        self._waiting: list[TargetedRequest] = []
+        self._open: dict[int, TargetedRequest] = {}
+        self._latencies: defaultdict[str, deque[int]] = defaultdict(lambda: deque(maxlen=RECENT))
+
+    @property
+    def latency(self) -> int:
+        """How long the slowest kind of operation usually takes (nanoseconds); 0 if none has succeeded."""
+        return max(map(median_low, self._latencies.values()), default=0)
+
+    @property
+    def in_flight(self) -> int:
+        """The number of requests that were invoked and have not completed."""
+        return sum(not errand.is_over for errand in self._open.values())
+
+    def route_to(self, server: str) -> None:
+        """For clients that choose a server themselves: attribute all further requests to this one."""
+        self.owed.contacts = [server] * len(self.owed.contacts)
+
+    def read(self, server: str, timeout: int | None) -> TargetedRequest:
+        """Read the key of the write that was acknowledged last. A server that is behind lacks that write."""
+        return self.read_key(server, self._acknowledged, timeout)
+
+    def read_key(self, server: str, key: Value, timeout: int | None) -> TargetedRequest:
+        return self._add(server, self.owed.reads.get(key), timeout)
+
+    def read_owed(self, server: str, timeout: int | None) -> list[TargetedRequest]:
+        return [self.read_key(server, key, timeout) for key in self.owed.owed_by(server)]
+
+    def write(self, server: str, timeout: int | None) -> TargetedRequest:
+        return self._add(server, self._plain_write(), timeout)
+
+    def work(self, server: str, timeout: int | None) -> TargetedRequest:
+        """Any request of the workload, such as a compare-and-set."""
+        return self._add(server, None, timeout)
+
+    def reconfigure(self, server: str) -> None:
+        """Move data between servers, if the workload can."""
+        if self._reconfigure is not None:
+            self._add(server, self._reconfigure(), None)
+
+    def change_key(self) -> None:
+        """Further writes take the oldest key that no server owes, or else the oldest of all."""
+        written = self.owed.written
+        by_age = [*(key for key in self.owed.reads if key not in written), *written]
+        self._key = min(by_age, key=self.owed.is_owed, default=None)
+
+    def skip_key(self) -> None:
+        """Further writes take the next key in turn, so writes that start together have different keys."""
+        if keys := [*self.owed.reads]:
+            self._key = keys[(keys.index(self._key) + 1) % len(keys)]
+
+    def forget(self, server: str | None = None) -> None:
+        """Drop the errands that no client has begun: all, or those of one server."""
+        for errand in self._waiting:
+            errand.is_over = server in (None, errand.server)
+        self._waiting = [errand for errand in self._waiting if not errand.is_over]
+
+    def next(self, context: Context) -> Step:
+        waits = [Wait()]
+        for thread in context.free:
+            errand = next((each for each in self._waiting if each.server == self.owed.contacts[thread]), None)
+            if errand is None:
+                continue
+            step = errand.request or self._workload.next(Context(context.now, (thread,), context.threads))
+            if isinstance(step, Request):
+                self._waiting.remove(errand)
+                self._open[thread] = errand
+                return replace(step, thread=thread, timeout=errand.timeout and _whole_milliseconds(errand.timeout))
+            if isinstance(step, Wait):
+                waits.append(step)
+        return soonest(waits)
+
+    def update(self, update: Update) -> None:
+        op, completion, errand = update.op, update.completion, self._open[update.thread]
+        self.owed.update(update)
+        if errand.request is None:
+            self._workload.update(update)
+        if completion is None:
+            return
+        errand.is_over = True
+        errand.has_succeeded = completion.outcome == "ok" or not completion.error  # A `cas` may fail.
+        if not errand.has_succeeded:
+            self.served_at.pop(errand.server, None)
+            return
+        self.served_at[errand.server] = op.time
+        self._latencies[op.f].append(completion.time - op.time)
+        if errand.request is not None and op.key in self.owed.reads and not self.owed.is_read(op):
+            self._acknowledged = op.key
+
+    def _plain_write(self) -> Request | None:
+        """The workload makes the whole request, because a value may fit only its own key."""
+        if self._writes is None:
+            return None
+        made = islice(iter(next(self._writes), None), 4 * len(self.owed.reads))
+        return next((write for write in made if write.key == self._key), None)
+
+    def _add(self, server: str, request: Request | None, timeout: int | None) -> TargetedRequest:
+        self._waiting.append(TargetedRequest(server, request, timeout))
+        return self._waiting[-1]
+
+
+def _whole_milliseconds(time: int) -> int:
+    """A timeout stands in histories and in kept tests."""
+    return time + -time % MILLISECOND

@@ -1,0 +1,61 @@
+"""The final requests of a system that does not promise to recover, and of planners 4 to 6. See also final_reads.py."""
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import replace
+
+from splitbrain.histories.event import Invocation
+
+from ...checking.writes import is_reading_transaction
+from ...definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
+
+
+class FinalRequests:
+    """The workload's final `requests`. Then clients repeat each read that did not succeed.
+
+    A client's server may be gone for good, or the reads may have conflicted. So repeats come one at a time, and a
+    client that fails at a repeat gets no more. A request that names its client is not repeated, and none is repeated
+    later than `patience` nanoseconds after the first request.
+    """
+
+    def __init__(self, requests: Generator, is_read: Callable[[Invocation], bool], patience: int) -> None:
+        self._requests = requests
+        self._is_read = is_read
+        self._patience = patience
+        self._until: int | None = None
+        self._open: dict[int, Request] = {}
+        """The request that each busy thread was given."""
+        self._unanswered: deque[Request] = deque()
+        self._failed: set[int] = set()
+        """The threads with a repeat that did not succeed."""
+        self._is_repeating = False
+
+    def next(self, context: Context) -> Step:
+        if self._until is None:
+            self._until = context.now + self._patience
+        step = DONE if self._is_repeating else self._requests.next(context)
+        if isinstance(step, Request):
+            self._open[context.free[0] if step.thread is None else step.thread] = step
+        if not isinstance(step, Done):
+            return step
+        if self._open:
+            return Wait()
+        self._is_repeating = True
+        thread = next((each for each in context.free if each not in self._failed), None)
+        if thread is None or not self._unanswered or context.now > self._until:
+            return DONE
+        self._open[thread] = self._unanswered.popleft()
+        return replace(self._open[thread], thread=thread)
+
+    def update(self, update: Update) -> None:
+        if not self._is_repeating:
+            self._requests.update(update)
+        if update.completion is None:
+            return
+        request = self._open.pop(update.thread)
+        if update.completion.outcome == "ok":
+            return
+        if self._is_repeating:
+            self._failed.add(update.thread)
+        if request.thread is None and (self._is_read(update.op) or is_reading_transaction(update.op)):
+            self._unanswered.append(request)

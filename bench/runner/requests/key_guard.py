@@ -1,0 +1,139 @@
+"""Keeps the harm of a fault from being overwritten, until each server was read.
+
+A replica that has applied a wrong entry holds a wrong value only until the next write of that key. While it catches
+up, it applies all writes that it has missed, and so it repairs itself before any client can ask. Therefore:
+
+    a fault begins    The key that was written last is *held*: the workload's requests go to other keys.
+    during it         Each other key is held after its first write.
+    it ends           Each written key is read at each server, and then set free.
+
+The first key is never held, so that the workload goes on at full pace.
+"""
+
+from collections import Counter
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.histories.operation import Value
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.search_tuning import READ_GAP, READ_TRIES
+
+from ...definition.generators import Context, Generator, Request, Step, Update, Wait, soonest
+from .pending_reads import PendingReads
+
+DRAWS: Final = 50
+"""So many requests of the workload are passed over at most, in search of one for a free key."""
+
+
+class KeyGuard:
+    """Decides which keys are held, and which reads are due. `FreeKeys` and `GuardReads` follow it."""
+
+    def __init__(self, owed: PendingReads) -> None:
+        self._owed = owed
+        self._spare = next(iter(owed.reads))
+        self._active: dict[int, Unit] = {}
+        self._held: list[Value] = []
+        self._to_read: list[Value] = []
+        """The keys that are read now, because a fault has ended. They are held too."""
+        self._failures: Counter[str] = Counter()
+        self._next_try: dict[str, int] = {}
+        self._asked: dict[int, str] = {}
+        """The server of each thread that works on one of these reads."""
+
+    def holds(self, key: Value) -> bool:
+        return key in self._held or key in self._to_read
+
+    def began(self, unit: Unit) -> None:
+        if unit.nodes or unit.fault.family == "partition":
+            self._active[unit.fault.unit] = unit
+            self._held += self._written[-1:]
+
+    def ended(self, number: int, now: int) -> None:
+        """A server that was stopped may also have lost older writes."""
+        if unit := self._active.pop(number, None):
+            self._owed.owe(self._owed.contacts, self._held, now)
+            self._owed.owe(unit.nodes, self._written, now)
+            self._to_read, self._held = [*filter(self._owed.is_owed, self._written)], []
+            self._failures.clear()
+
+    def next_read(self, context: Context) -> Request | Wait:
+        """Each server gets one read at a time."""
+        waits = []
+        for thread in context.free if self._to_read else ():
+            server = self._owed.contacts[thread]
+            keys = [key for key in self._owed.owed_by(server) if key in self._to_read]
+            if not keys or server in self._asked.values() or self._is_away(server):
+                continue
+            if context.now >= self._next_try.get(server, 0):
+                self._asked[thread] = server
+                return replace(self._owed.reads[keys[0]], thread=thread)
+            waits.append(self._next_try[server])
+        return Wait(min(waits, default=None))
+
+    def has_asked(self, thread: int) -> bool:
+        return thread in self._asked
+
+    def update(self, update: Update) -> None:
+        op, completion = update.op, update.completion
+        self._owed.update(update)
+        if completion is None:
+            if self._active and op.key != self._spare and op.key in self._owed.reads and not self._owed.is_read(op):
+                self._held.append(op.key)
+            return
+        server = self._asked.pop(update.thread, None)
+        if server is not None and completion.outcome != "ok":
+            self._try_later(server, completion.time)
+        self._to_read = [*filter(self._owed.is_owed, self._to_read)]
+
+    @property
+    def _written(self) -> list[Value]:
+        return [key for key in self._owed.written if key != self._spare]
+
+    def _is_away(self, server: str) -> bool:
+        """Its read would wait for a timeout, and keep a client from its work."""
+        return any(server in unit.chosen for unit in self._active.values())
+
+    def _try_later(self, server: str, now: int) -> None:
+        self._next_try[server] = now + READ_GAP * 2 ** min(self._failures[server], READ_TRIES)
+        self._failures[server] += 1
+        if self._failures[server] >= READ_TRIES:
+            self._owed.forgive(server)
+
+
+class FreeKeys:
+    """The requests of a workload for the keys that are not held. The workload must not mind requests being dropped."""
+
+    def __init__(self, guard: KeyGuard, workload: Generator) -> None:
+        self._guard, self._workload = guard, workload
+
+    def next(self, context: Context) -> Step:
+        for _ in range(DRAWS):
+            step = self._workload.next(context)
+            if not isinstance(step, Request) or not self._guard.holds(step.key):
+                break
+        return step
+
+    def update(self, update: Update) -> None:
+        self._workload.update(update)
+
+
+class GuardReads:
+    """The reads that are due, without any pace, and otherwise the requests of a generator."""
+
+    def __init__(self, guard: KeyGuard, generator: Generator) -> None:
+        self._guard, self._generator = guard, generator
+
+    def next(self, context: Context) -> Step:
+        read = self._guard.next_read(context)
+        if isinstance(read, Request):
+            return read
+        step = self._generator.next(context)
+        if isinstance(step, Wait):
+            return soonest([step, read])
+        has_more = read.until is not None or any(map(self._guard.has_asked, context.threads))
+        return read if has_more and not isinstance(step, Request) else step
+
+    def update(self, update: Update) -> None:
+        if not self._guard.has_asked(update.thread):
+            self._generator.update(update)
+        self._guard.update(update)

@@ -1,0 +1,22 @@
+"""Ends the requests of a run that has only stalls, once no further stall can come."""
+
+from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
+from splitbrain.nemesis.search_tuning import AFTER_LAST_STALL, WITHOUT_POINTS
+
+from ...definition.generators import DONE, Context, Generator, Step, Update
+
+
+class WhileStalling:
+    def __init__(self, staller: ThreadSuspender, generator: Generator) -> None:
+        self._staller, self._generator = staller, generator
+        self._answers = 0
+
+    def next(self, context: Context) -> Step:
+        done_at = self._staller.done_at
+        is_done = done_at is not None and context.now > done_at + AFTER_LAST_STALL
+        has_one_thread = self._answers >= WITHOUT_POINTS and not self._staller.has_seen_points
+        return DONE if is_done or has_one_thread else self._generator.next(context)
+
+    def update(self, update: Update) -> None:
+        self._answers += update.completion is not None
+        self._generator.update(update)

@@ -1,0 +1,34 @@
+"""Measures how long an application's test suite takes without faults, so that faults can be planned within it."""
+
+from functools import lru_cache
+from pathlib import Path
+
+from splitbrain.histories.history import History
+
+from ..definition.test import Test
+from ..definition.user_files import hashes
+from ..runtimes.kind import RuntimeConfig
+from ..runtimes.nested_loop import own_loop
+from .main_loop import EventRecorder, drive
+from .operation_times import narrowed
+from .preparation import prepare
+from .runner import Runner
+
+
+def suite_length(alone: Test) -> int:
+    """The nanoseconds of the test's only operation, or 0 if it fails. Raises KeyboardInterrupt after Ctrl-C."""
+    return _measured(alone, Path.cwd(), tuple(hashes(alone).items()))
+
+
+@lru_cache
+def _measured(test: Test, *files: object) -> int:
+    """The files are arguments so that a changed suite is measured again."""
+    prepared, events = prepare(test), EventRecorder(None, None)
+    runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
+    setting = RuntimeConfig(prepared.test, prepared.system, prepared.deployment, plan=prepared.plan)
+    with own_loop(), prepared.kind.open(setting) as world:
+        ending = drive(runner, world, None, None, prepared)
+    if ending.interrupted and not ending.is_overloaded:
+        raise KeyboardInterrupt
+    operations = History.from_events(narrowed(events.events, world.record().spans)).operations
+    return sum((each.completed or each.invoked) - each.invoked for each in operations if each.outcome == "ok")

@@ -1,0 +1,477 @@
+"""Tries a database and its adapter before any fault.
+
+Servers may be ready long before the cluster as a whole takes a write, so faults wait for the warm-up. And an operation
+that does not work without faults shows a mistake in the adapter, for which a verdict would blame the system.
+
+The operations of the warm-up are part of the history, like all others.
+"""
+
+import re
+from collections.abc import Callable, Sequence
+from collections.abc import Generator as Coroutine
+from dataclasses import replace
+from http import HTTPStatus
+from itertools import chain, count, cycle
+from typing import Final, TypeAlias
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.data_types.durability import SETTLE
+from splitbrain.checkers.input_validation import malformed_answer
+from splitbrain.histories.event import Completion, Event, Invocation
+from splitbrain.histories.history import History
+from splitbrain.reports.counterexample.responses import response_lines
+from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
+from splitbrain.systems.database import READS, Database
+from splitbrain.systems.stores.adapter import StoreAdapter, has_process_client
+from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.system import System
+
+from ..checking.responses.confirmation import values_in, written_by
+from ..checking.writes import WRITES
+from ..definition.catalogue import TESTS, is_users
+from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+
+FIRST_SUCCESS: Final = 30 * SECOND
+"""How long a cluster has for its first success, unless its adapter states `starts_within`."""
+OTHER_KINDS: Final = 10 * SECOND
+"""How long one kind of operation may fail while writes succeed, unless the adapter states `starts_within`."""
+PAUSE: Final = 50 * MILLISECOND
+"""The time between a failure and the next try."""
+SEE_LOGS: Final = "See the service logs and adapter.log"
+SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
+OF_MISSING_KEY: Final = "of a missing key"
+DECLARE_RESPONSES: Final = (
+    "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
+    "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (a definite rejection)."
+)
+CONNECTION_ADVICE: Final = (
+    "If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
+    "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)."
+    "\n  TLS, a login such as Redis AUTH, and several commands per request need your own client class"
+)
+PROCESS_ADVICE: Final = (
+    "The client program must keep reading requests, print one response line for each, and flush its standard output. "
+    "If it needs more time, raise --timeout"
+)
+ACCEPTED_ADVICE: Final = "HTTP 202 does not promise that the write was applied. If your store does, pass ok=202."
+READ_BACK_ADVICE: Final = (
+    "Check that the read request fetches the key that the write request stores, and that `ok`, `value` and `missing` "
+    "match only their own responses. If the declaration is right, the store drops or corrupts all writes"
+)
+OVERLAP_ADVICE: Final = (
+    "The read's response matches both `missing` and `value`. Pass a `missing` that matches only a miss, such as an "
+    'anchored expression: re.compile("^END")'
+)
+MISSING_KEY_READS: Final = 6
+"""The number of extra reads that show the usual response for a missing key, if `missing` matches only a part of it."""
+MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
+"""A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
+
+Draw: TypeAlias = Callable[[], Request]
+Script: TypeAlias = Coroutine[Request, Completion, None]
+"""Yields one request after another, and is sent the completion of each."""
+
+
+class WarmUp:
+    """The generator of a warm-up. When it is done, `problem` says what did not work; "" if everything did."""
+
+    problem = ""
+    is_extra = True
+    """Whether its operations come on top of the workload's, and so do not count as tested."""
+
+    def next(self, context: Context) -> Step:
+        raise NotImplementedError
+
+    def update(self, update: Update) -> None:
+        raise NotImplementedError
+
+    def deadline(self, thread: int, now: int) -> int:
+        """Until when an operation has time that is invoked now."""
+        raise NotImplementedError
+
+
+def warm_up(
+    test: Test,
+    system: System,
+    workload: Workload,
+    calls: Calls,
+    promised: int | None,
+    exchanges: Sequence[Exchange] = (),
+) -> WarmUp | None:
+    """The warm-up of a run; None unless the system is a database and the bench draws the requests.
+
+    `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
+    `exchanges` is the growing list of a declared store's raw responses.
+    """
+    if system.database is None or test.requests or workload.script or not calls.warms_up:
+        return None
+    stated = 0
+    if system.database.starts_within != Database.starts_within:
+        stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
+    one_try = 0 if test.workload == TESTS else test.timeout  # That of a test program is only a guard against a hang.
+    patience = max(stated or FIRST_SUCCESS, promised or 0, one_try)
+    if is_users(test.workload):
+        return FirstSuccess(calls.faults, test.timeout, patience, system.fault_model.application)
+    if not calls.probes:
+        return None
+    per_kind = stated or OTHER_KINDS
+    if isinstance(system.database, StoreAdapter):
+        advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
+        return StoreWarmUp(test, workload, calls.probes, promised, patience, per_kind, exchanges, advice)
+    return EachKind(test, workload, calls.probes, promised, patience, per_kind)
+
+
+class FirstSuccess(WarmUp):
+    """The first requests of a user's workload, slowly, until one succeeds.
+
+    Such a workload may count on being the first to write, and its probes may fail until it has. So nothing is added.
+    For an application the pauses grow with the time, because each of its requests may start a program.
+    """
+
+    is_extra = False
+
+    def __init__(self, requests: Generator, timeout: int, patience: int, is_application: bool = False) -> None:
+        self._requests = requests
+        self._backs_off = is_application
+        self._advice = SEE_LOGS if is_application else SLOW_CLUSTER
+        self._timeout = timeout
+        self._patience = patience
+        self._end: int | None = None
+        self._again = 0
+        self._served = False
+        self._failure: Update | None = None
+
+    def next(self, context: Context) -> Step:
+        self._end = self._end or context.now + self._patience
+        if self._served:
+            return DONE
+        if context.now >= self._end:
+            if self._failure is not None:
+                self.problem = _not_served("no operation succeeded", self._patience, self._failure, self._advice)
+            return DONE
+        if context.now < self._again:
+            return Wait(self._again)
+        step = self._requests.next(context)
+        if isinstance(step, Request):
+            waited = context.now - (self._end - self._patience)
+            self._again = context.now + max(PAUSE, waited // 4 if self._backs_off else 0)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._requests.update(update)
+        if update.completion is None:
+            return
+        if update.completion.outcome == "ok":
+            self._served, self.problem = True, ""
+        else:
+            self._failure = update
+
+    def deadline(self, thread: int, now: int) -> int:
+        return now + self._timeout
+
+
+class EachKind(WarmUp):
+    """Each client repeats a write until it succeeds. Then one of them tries each other kind of the probes.
+
+    `patience` is the time for the first writes, and `per_kind` that for each other kind (nanoseconds).
+    """
+
+    def __init__(
+        self, test: Test, workload: Workload, probes: Sequence[Draw], promised: int | None, patience: int, per_kind: int
+    ) -> None:
+        self._workload = workload
+        self._probes = probes
+        self._serves_all = promised is not None
+        self._timeout = test.timeout
+        self._patience = patience
+        self._per_kind = per_kind
+        self._end: int | None = None
+        """When the time for the first writes is over."""
+        self._unserved = dict.fromkeys(range(test.clients), 0)
+        """The threads without a successful write, and when each may try again."""
+        self._failures: dict[int, Update] = {}
+        self._written: Update | None = None
+        self._events: list[Event] = []
+        self._script: Script | None = None
+        self._due: Request | Done | None = None
+        """The script's next request; None while one is open."""
+        self._again = 0
+
+    def next(self, context: Context) -> Step:
+        if self._script is None:
+            step = self._first_write(context)
+            if not isinstance(step, Done):
+                return step
+            self._script = self._after_first_writes()
+            self._due = next(self._script, DONE)
+        if isinstance(self._due, Request) and context.now < self._again:
+            return Wait(self._again)
+        if isinstance(self._due, Request):
+            request, self._due = self._due, None
+            return request
+        return self._due or Wait()
+
+    def update(self, update: Update) -> None:
+        completion = update.completion
+        self._events.append(completion or update.op)
+        if completion is None:
+            return
+        again = completion.time + (0 if completion.outcome == "ok" else self._pause(completion.time))
+        if self._script is not None:
+            self._again = again
+            try:
+                self._due = self._script.send(completion)
+            except StopIteration:
+                self._due = DONE
+        elif completion.outcome != "ok":
+            self._unserved[update.thread], self._failures[update.thread] = again, update
+        else:
+            if self._written is None and not self._serves_all:  # Followers may refuse their clients for good.
+                self._end = completion.time + self._timeout
+            self._written = update
+            del self._unserved[update.thread]
+
+    def deadline(self, thread: int, now: int) -> int:
+        if self._script is not None:
+            return now + max(self._timeout, self._per_kind)
+        if self._serves_all and self._end is not None:
+            return max(self._end, now + self._timeout)
+        return now + self._timeout
+
+    def _pause(self, now: int) -> int:
+        return PAUSE
+
+    def _first_write(self, context: Context) -> Step:
+        """DONE once no write is open, and all clients were served or the time is over."""
+        self._end = self._end or context.now + self._patience
+        free = [thread for thread in context.free if thread in self._unserved]
+        if not free or context.now >= self._end:
+            return DONE if len(context.free) == len(context.threads) else Wait()
+        thread = min(free, key=self._unserved.__getitem__)
+        if context.now < self._unserved[thread]:
+            return Wait(self._unserved[thread])
+        return replace(self._write(), thread=thread)
+
+    def _after_first_writes(self) -> Script:
+        if self._written is None or (self._unserved and self._serves_all):
+            self.problem = self._without_writes()
+        else:
+            yield from self._other_kinds(self._written)
+
+    def _write(self) -> Request:
+        for draw in self._probes:
+            if (request := draw()).f in (*WRITES, "txn"):
+                break
+        return request
+
+    def _without_writes(self) -> str:
+        failure = self._failures[min(self._unserved)]
+        if self._written is None:
+            return _not_served(f"no {failure.op.f} succeeded", self._patience, failure)
+        clients = ", ".join(f"c{thread}" for thread in self._unserved)
+        return (
+            f"before any fault, no {failure.op.f} from {clients} succeeded within {self._patience / SECOND:g} s, "
+            f"although one from {self._written.op.node} did: {_error(failure.completion)}. If only a leader accepts "
+            "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
+        )
+
+    def _other_kinds(self, first: Update) -> Script:
+        """Tries each kind until it is answered. A write after each failure shows whether the system still serves."""
+        written = Request(first.op.f, first.op.key, first.op.input)
+        for draw in self._probes:
+            since: int | None = None  # since when this kind fails, and all writes succeed
+            unserved: int | None = None  # when a write failed first
+            while (request := _following(draw(), written)).f != written.f:
+                tried = yield replace(request, thread=first.thread)
+                if _is_answer(request, tried):
+                    break
+                write = self._write()
+                done = yield replace(write, thread=first.thread)
+                if done.outcome != "ok":
+                    since, unserved = None, unserved or done.time
+                    if done.time - unserved >= self._patience:
+                        return  # The system has stopped serving. That is for the run to judge.
+                    continue
+                written, since = write, since or tried.time
+                if tried.time - since >= self._per_kind:
+                    self.problem = (
+                        f"before any fault, no {request.f} succeeded within {self._per_kind / SECOND:g} s, although "
+                        f"each {write.f} did: {_error(tried)}. {self._sends(request.f)}"
+                    )
+                    return
+        self.problem = self._malformed()
+
+    def _malformed(self) -> str:
+        """Names the first answer that its kind of operation can never have; "" if there is none."""
+        history = History.from_events(self._events)
+        if (error := malformed_answer(self._workload.checkers, history, Budget())) is None:
+            return ""
+        return f"before any fault, {error}. {self._sends(history.operations[error.operation].f)}"
+
+    def _sends(self, f: str) -> str:
+        return f"The workload {self._workload.name} sends {f}: handle it in `invoke`, or choose another --workload"
+
+
+class StoreWarmUp(EachKind):
+    """The warm-up of a declared store. It also reads a missing key: if that response were unrecognized, a lost write
+    would pass for a failed read.
+
+    After a failure, each client sends each kind of request, so that one attempt shows all responses to be declared.
+    Otherwise it proves the declaration by reading back a written value.
+    """
+
+    def __init__(
+        self,
+        test: Test,
+        workload: Workload,
+        probes: Sequence[Draw],
+        promised: int | None,
+        patience: int,
+        per_kind: int,
+        exchanges: Sequence[Exchange],
+        client_advice: str,
+    ) -> None:
+        super().__init__(test, workload, probes, promised, patience, per_kind)
+        self._test = test
+        self._exchanges = exchanges
+        self._client_advice = client_advice
+
+    def _pause(self, now: int) -> int:
+        """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
+        return min(max(PAUSE, now // 10), SECOND // 2)
+
+    def _after_first_writes(self) -> Script:
+        yield from super()._after_first_writes()
+        read = next((request for draw in self._probes if (request := draw()).f in READS), None)
+        results = (each for each in self._events if isinstance(each, Completion) and each.outcome == "ok")
+        works = not self.problem and not any(map(_problem_with, results))
+        if read is None:
+            return
+        if not (works and (yield from self._reads_missing_key(read))):
+            yield from self._list_errors(read)
+        if not self.problem and self._test.rules.confirms_responses:
+            yield from self._confirm_missing_key(read)
+            yield from self._read_back(read)
+
+    def _confirm_missing_key(self, read: Request) -> Script:
+        assert self._written is not None
+        if any(each.meaning == "missing" and each.certainty == "guess" for each in self._exchanges):
+            for _ in range(MISSING_KEY_READS):
+                yield replace(read, key=self._unwritten_key(), thread=self._written.thread)
+
+    def _read_back(self, read: Request) -> Script:
+        """Write and read at growing intervals, until a read returns a written value.
+
+        Each round has a new write, because the store may drop some. It also reads the previous round's key, because a
+        write may take a while to become visible.
+        """
+        assert self._written is not None
+        threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
+        started, patience = self._events[-1].time, max(SETTLE, self._patience)
+        first_key = previous_key = self._written.op.key
+        while not self._has_read_back():
+            write = replace(self._write(), thread=next(threads))
+            waited = self._events[-1].time - started
+            self._again = self._events[-1].time + waited // 2 + PAUSE
+            written = yield write
+            for key in (first_key, previous_key, write.key):
+                last_read = yield replace(read, key=key, thread=write.thread)
+            previous_key = write.key
+            if last_read.time - started >= patience and not self._has_read_back():
+                self.problem = self._not_read_back(write, written, last_read, patience)
+                return
+
+    def _has_read_back(self) -> bool:
+        operations = History.from_events(self._events).operations
+        written = {(each.key, value) for each in operations for value in written_by(each)}
+        return any((each.key, value) in written for each in operations for value in values_in(each.output))
+
+    def _not_read_back(self, write: Request, written: Completion, read: Completion, patience: int) -> str:
+        exchanges = [each for each in self._exchanges if each.operation in (written.operation, read.operation)]
+        calls = (
+            f"{write.f} {write.key} {write.input!r}: {written.error or 'ok'}",
+            f"read {write.key}: {read.error or repr(read.output)}",
+        )
+        has_overlap = any(each.meaning == "missing" and each.value for each in exchanges)
+        lines = (
+            f"before any fault, no written value could be read back within {patience / SECOND:g} s",
+            *(response_lines(exchanges) if len(exchanges) > 1 else calls),
+            OVERLAP_ADVICE if has_overlap else READ_BACK_ADVICE,
+        )
+        return "\n  ".join(lines)
+
+    def _list_errors(self, read: Request) -> Script:
+        errors: dict[str, str] = {}
+        threads = {update.thread for update in self._failures.values()} | {0}
+        for thread in sorted(threads | {self._written.thread} if self._written else threads):
+            for label, request in self._survey(read).items():
+                done = yield replace(request, thread=thread)
+                if problem := _problem_with(done, is_missing=label.endswith(OF_MISSING_KEY)):
+                    line = f"{label}: {problem}"
+                    errors.setdefault(_gist(line, request), line)
+        if errors:
+            has_202 = any(each.status == HTTPStatus.ACCEPTED and each.meaning == "unknown" for each in self._exchanges)
+            advice = (ACCEPTED_ADVICE, DECLARE_RESPONSES) if has_202 else (DECLARE_RESPONSES,)
+            lines = "before any fault, these requests failed:", *errors.values(), *advice, self._client_advice
+            self.problem = "\n  ".join(lines)
+
+    def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:
+        assert self._written is not None
+        request = replace(read, key=self._unwritten_key(), thread=self._written.thread)
+        first = latest = yield request
+        while latest.outcome != "ok" and latest.time - first.time < self._per_kind:
+            latest = yield request
+        return not _problem_with(latest, is_missing=True)
+
+    def _survey(self, read: Request) -> dict[str, Request]:
+        write = self._write()
+        others = (_following(draw(), write) for draw in self._probes)
+        requests = {write.f: write} | {each.f: each for each in others if each.f != write.f}
+        unwritten = self._unwritten_key(*(each.key for each in requests.values()))
+        return requests | {f"{read.f} {OF_MISSING_KEY}": replace(read, key=unwritten)}
+
+    def _unwritten_key(self, *reserved: object) -> str:
+        """It is named like the workload's keys, because a store may map those to numbers."""
+        written = {op.key for op in self._events if isinstance(op, Invocation) and op.f not in READS}
+        names = chain("xyz", (f"k{number}" for number in count(3)))
+        return next(name for name in names if name not in written and name not in reserved)
+
+
+def _problem_with(done: Completion, *, is_missing: bool = False) -> str:
+    """The error of an operation, or a result that shows a wrong `value` or `missing`; "" if there is neither."""
+    if done.outcome != "ok":
+        return _error(done)
+    if is_missing and done.output not in (None, ""):
+        return f"{done.output!r:.80} was parsed as a value"
+    if isinstance(done.output, str) and done.output and not done.output[0].isdigit():
+        return f"{done.output!r:.80} was parsed as the value, but numbers were written"
+    return ""
+
+
+def _gist(line: str, request: Request) -> str:
+    """The line without the key, and without numbers other than statuses, so that similar errors are listed once."""
+    return re.sub(rf"\b{re.escape(str(request.key))}\b|(?<!: )(?<!\d)\d+", "", line)
+
+
+def _following(request: Request, written: Request) -> Request:
+    """The request in a form that no client may refuse after this write: it reads or replaces what was written."""
+    if request.f == "cas" and isinstance(request.input, tuple):
+        return replace(request, key=written.key, input=(written.input, request.input[1]))
+    return replace(request, key=written.key) if request.f in READS and request.key is not None else request
+
+
+def _is_answer(request: Request, completion: Completion) -> bool:
+    return completion.outcome == "ok" or (completion.outcome == "fail" and request.f in MAY_BE_REFUSED)
+
+
+def _not_served(what: str, patience: int, failure: Update, advice: str = SLOW_CLUSTER) -> str:
+    return (
+        f"before any fault, {what} within {patience / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
+        f"with: {_error(failure.completion)}. {advice}"
+    )
+
+
+def _error(completion: Completion | None) -> str:
+    return (completion and completion.error) or "no reason given"

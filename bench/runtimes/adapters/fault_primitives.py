@@ -1,0 +1,122 @@
+"""Fault primitives (nemesis/injection/primitives.py) for an adapter's servers, clocks, files and network."""
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from random import Random
+
+from splitbrain.nemesis.family import DISKS, Family
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.loss import Loss
+
+from ..nodes.clock import Clock, RunClock
+from ..processes.clients.launcher import Caller
+from ..processes.networks.link import FaultyNetwork
+from ..processes.networks.round_trips import RoundTrips
+from ..processes.recorder import Recorder
+from ..processes.supervisor import Supervisor
+from ..tracer.disk import TracedDisk
+from .corruption import corrupt, stored_files
+from .members import Members
+from .server import Server
+
+
+class DatabaseSupervisor(Supervisor[Server]):
+    """Also records when a server has no role, and offers the levers `Clocks` and `Power` and faults of disks."""
+
+    def __init__(
+        self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
+    ) -> None:
+        super().__init__(servers)
+        self.members = Members(servers, caller, self.start, clock)
+        self._recorder = recorder
+        self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
+        """The effect of each fault of a disk, and the disk's count of failed calls when the fault began."""
+        self._prepared: dict[str, Mapping[Path, int]] = {}
+        """The files that each server had before its first start."""
+
+    def start(self, name: str) -> None:
+        if name not in self._prepared:
+            self._prepared[name] = stored_files(self._directory(name))
+        super().start(name)
+
+    def kill(self, name: str, family: Family) -> None:
+        if family == "members":
+            self.members.remove(name)
+        else:
+            super().kill(name, family)
+        self._recorder.role(name, "")
+
+    def close(self) -> None:
+        self.members.close()
+        super().close()
+
+    def pause(self, name: str) -> None:
+        super().pause(name)
+        self._recorder.role(name, "")
+
+    def resume(self, name: str) -> None:
+        self._recorder.role(name, self.seen[name].role)
+        super().resume(name)
+
+    def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
+        disk = self.seen[name].disk
+        if disk is None or fault.family not in DISKS:
+            super().hamper(name, fault, effect)
+            return
+        self._failing[name, fault.unit] = effect, disk.count
+        if fault.family == "files.errors":
+            disk.set(syncs="fail", rate=fault.rate)
+        else:
+            disk.set(writes="full", rate=fault.rate)
+
+    def relieve(self, name: str, unit: int) -> None:
+        disk = self.seen[name].disk
+        if disk is None or (name, unit) not in self._failing:
+            super().relieve(name, unit)
+            return
+        effect, before = self._failing.pop((name, unit))
+        effect.count += disk.count - before
+        disk.set()
+
+    def drift(self, name: str, gain: int) -> None:
+        self.seen[name].drift(gain)
+
+    def jump(self, name: str, step: int) -> None:
+        self.seen[name].jump(step)
+
+    def track_writes(self, name: str) -> str:
+        return self.seen[name].track_writes()
+
+    def drop_writes(self, name: str) -> list[Loss]:
+        return self.seen[name].drop_writes()
+
+    def corrupt(self, name: str, random: Random) -> str:
+        return corrupt(self._directory(name), self._prepared[name], random)
+
+    def _directory(self, name: str) -> Path:
+        """Traced programs know their directory by another name than the bench does."""
+        server = self.seen[name]
+        return server.disk.directory if isinstance(server.disk, TracedDisk) else server.site.directory
+
+
+class PacketLinks:
+    """The lever `Links`. The network acts on packets, and `trips` records how long a round trip must take."""
+
+    def __init__(self, network: FaultyNetwork, trips: RoundTrips, clock: Clock) -> None:
+        self._network = network
+        self._trips = trips
+        self._clock = clock
+
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        effect.packets = True
+        self._network.cut(src, dst, effect.unit)
+        self._trips.begin(src, dst, effect.unit, self._clock.now)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        effect.packets = True
+        self._network.disturb(src, dst, fault)
+        self._trips.begin(src, dst, fault.unit, self._clock.now, fault)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        self._trips.end(src, dst, unit, self._clock.now)
+        self._network.mend(src, dst, unit)

@@ -1,0 +1,56 @@
+"""Kills a job or a server of an application in its first start, such as in a migration, and starts it again.
+
+A kill comes when a write has been committed, and its caller does not know that yet. A database that only sets up its
+own files is never hit, because the official images do not survive that.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+
+from splitbrain.nemesis.fault import Fault, Trigger, Unit
+from splitbrain.nemesis.injection.request_kinds import InFlightMessage
+
+from ..tracer.interceptor import Call
+from .application_contract import JOB_FILE
+from .traced_server import TracedServer
+
+
+class FirstStart:
+    """`servers` are those that may be killed. `restart` does that to one of them. `units` are the kills so far."""
+
+    def __init__(
+        self,
+        faults: Iterable[Fault],
+        servers: Mapping[str, TracedServer],
+        is_job: Callable[[Call], bool],
+        workspace: Path,
+        restart: Callable[[str], object],
+    ) -> None:
+        self.units: list[Unit] = []
+        self._faults = {each.at.n: each for each in faults if isinstance(each.at, Trigger) and each.in_first_start}
+        self._servers, self._is_job, self._restart = servers, is_job, restart
+        self._job_file = workspace / JOB_FILE
+        self._writes: set[str] = set()
+        """Each kind counts once, so that the next kill does not fall on a step that every start repeats."""
+
+    def interrupts(self, call: Call, answer: InFlightMessage) -> bool:
+        """See `Interceptor.interrupts`."""
+        is_new_write = answer.commits and answer.kind not in self._writes
+        if not is_new_write or not (victim := self._victim(call)):
+            return False
+        self._writes.add(answer.kind)
+        if (fault := self._faults.get(len(self._writes))) is None:
+            return False
+        self.units.append(Unit(fault=fault, nodes=(victim,), writes=f"in its first start, after {answer.kind}"))
+        if self._is_job(call):
+            self._job_file.unlink()
+        else:
+            self._restart(victim)
+        return True
+
+    def _victim(self, call: Call) -> str:
+        """A server that is ready has none, because the start of the others counts on it."""
+        if self._is_job(call):
+            return self._job_file.read_text() if self._job_file.exists() else ""
+        server = self._servers.get(call.caller)
+        return server.name if server and not server.ready and call.callee != call.caller else ""

@@ -1,0 +1,90 @@
+"""Receives the events of a database's servers and clients, and reports them to the runner."""
+
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.systems.database import READS
+
+from ..actions import Completed, RuntimeEventQueue
+from ..processes.clients.client import Client
+from ..processes.clients.mailbox import Mailbox
+from ..processes.networks.round_trips import RoundTrips
+from ..processes.recorder import Recorder
+from ..processes.timers import Timers
+from .served_requests import ServedRequests
+from .server import Server
+
+
+class Inbox:
+    """Other threads call `tell`. The thread that calls `wait` passes their events to the injector and to `reports`.
+
+    Clients answer to `mailbox`. `by_quorum` says that reads need a quorum.
+    """
+
+    def __init__(
+        self,
+        timers: Timers,
+        injector: FaultInjector,
+        reports: RuntimeEventQueue,
+        recorder: Recorder,
+        trips: RoundTrips,
+        by_quorum: bool,
+        mailbox: Mailbox[Completed | Server | BaseException],
+        served: ServedRequests | None = None,
+    ) -> None:
+        self.last_change = 0
+        """When a server last changed its role or became ready, or an operation last failed."""
+        self._served = served
+        self.keys: set[str] = set()
+        """The keys of all operations so far."""
+        self._timers = timers
+        self._injector = injector
+        self._reports = reports
+        self._recorder = recorder
+        self._trips = trips
+        self._by_quorum = by_quorum
+        self._mailbox = mailbox
+        self._open: dict[int, tuple[Client, Invocation]] = {}
+
+    def invoked(self, client: Client, op: Invocation) -> None:
+        """A client was given an operation."""
+        self._open[op.operation] = client, op
+        if op.key is not None:
+            self.keys.add(str(op.key))
+        self._injector.fire("invoke", op.f, client)
+
+    def tell(self, event: Completed | Server | BaseException) -> None:
+        """Pass on an answer, a server whose state has changed, or an error. Any thread may call this."""
+        if isinstance(event, Server):
+            self._recorder.role(event.name, event.role)
+        self._mailbox.put(event)
+
+    def wait(self, until: int | None) -> None:
+        """Take in events, up to that time, or until there is something to be reported."""
+        while not self._reports:
+            if self._timers.run_next():
+                continue
+            if (event := self._mailbox.get(self._timers.seconds_left(until))) is not None:
+                self._take_in(event)
+            elif until is not None and self._timers.now >= until:
+                return
+
+    def _take_in(self, event: Completed | Server | BaseException) -> None:
+        if isinstance(event, BaseException):
+            raise event
+        if not isinstance(event, Completed):
+            self.last_change = self._timers.now
+            if event.ready:
+                self._injector.serves(event.name)
+            self._injector.fire("role", event.role, event)
+            return
+        self._reports.append(event)
+        if event.operation in self._open:
+            client, op = self._open.pop(event.operation)
+            if event.outcome != "ok" and event.error:
+                self.last_change = self._timers.now
+            if self._served is not None:
+                self._served.completed(op, is_ok=event.outcome == "ok")
+            server = self._by_quorum and self._recorder.server_of(op.operation)
+            if server and op.f in READS and event.outcome == "ok":
+                self._trips.read(op.operation, server, op.time, self._timers.now)
+            self._injector.fire("complete", op.f, client)

@@ -1,0 +1,203 @@
+"""The kinds of the world of databases: in real time on this machine or on remote hosts, and simulated."""
+
+from collections.abc import Collection
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, PROCESSES, STORAGE
+from splitbrain.nemesis.partitions import SHAPES
+from splitbrain.nemesis.planning.schedule import SHAPE_WEIGHTS
+from splitbrain.nemesis.schedule_file import is_plan
+from splitbrain.nemesis.selection import NONE, SWARM, is_swarm, parse
+from splitbrain.systems.database import changes_members, programs_of
+from splitbrain.systems.system import FaultModel, System
+
+from ...definition.network_names import CARRIED, NETWORKS
+from ...definition.test import Test
+from ..capabilities import Capabilities, networks_with, of_processes
+from ..kind import RuntimeConfig, RuntimeKind
+from ..network_advice import network_advice
+from ..provenance import Provenance, provenance
+from ..runtime import Runtime
+from ..tracer.host import properties
+from ..tracer.isolation import namespaces_required
+from ..tracer.self_test import best_isolation, isolation_note, obstacle
+from ..tracer.tracer import VERSION, is_supported
+from .programs import chosen_programs, find, versions
+
+NEED_CUTS: Final = ("partition", "moving")
+OF_MESSAGES: Final = (*(family for family in FAMILIES if family.startswith("messages.")), "replies", "late", "kinds")
+LACKS: Final[dict[str, str]] = {
+    **dict.fromkeys(
+        OF_MESSAGES, "Splitbrain cannot see the messages of an external server; use packets.* or links.hold"
+    ),
+    **dict.fromkeys(STORAGE, "not supported for external servers in this mode; use power or corruption"),
+}
+NOT_SIMULATED: Final[dict[str, str]] = dict.fromkeys(
+    (family for family in PROCESSES if family not in DISKS), "not supported in simulated mode; use --mode real"
+)
+ONLY_SIMULATED: Final = ("disk.reorder", "disk.torn")
+
+
+def _with_adapter(system: System, test: Test) -> System:
+    """The system with the adapter for the test's workload."""
+    if test.workload not in system.adapters:
+        return system
+    adapter, model = system.adapters[test.workload], system.fault_model
+    if not changes_members(adapter):
+        model = replace(model, groups={name: replace(each, members=0) for name, each in model.groups.items()})
+    return replace(system, database=adapter, fault_model=model)
+
+
+def _fit(system: System, test: Test) -> System:
+    """The system with the adapter for the workload, and a fault model without what the network cannot do."""
+    system = _with_adapter(system, test)
+    if system.database is not None and system.database.localhost_ports:
+        raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
+    if test.world == "remote" and system.database is not None:
+        return replace(system, fault_model=_on_hosts(system.fault_model, test))
+    system = system.processes or system
+    if test.world != "local":
+        raise UsageError(f"{system.name} consists of external programs: use --mode real, simulated or remote")
+    if test.network not in NETWORKS:
+        raise UsageError(f"{system.name} supports --network {' or '.join(NETWORKS)}, not {test.network}")
+    if system.database is not None and system.database.shares_memory and test.network not in ("loopback", "proxies"):
+        raise UsageError(
+            f"{system.name} shares memory with Splitbrain, so its clients cannot enter the network {test.network}: "
+            "use --network proxies or loopback"
+        )
+    return replace(system, fault_model=_here(system.fault_model, test))
+
+
+def _fit_simulated(system: System, test: Test) -> System:
+    """The same seed draws the same faults as in real time, in namespaces."""
+    system = _with_adapter(system, test)
+    if system.database is not None and system.database.shares_memory:
+        raise UsageError(f"{system.name} shares memory with Splitbrain, so it cannot be simulated: use --mode real")
+    if not test.rules.runs_as_docker and (formerly := getattr(system.database, "as_in_0_6", None)):
+        system = replace(system, database=formerly())
+    model = replace(system.fault_model, holds=True, traced=True)
+    return replace(system, fault_model=_with_swarm(model, test, LACKS))
+
+
+def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultModel:
+    """Beyond tolerance, the swarm has only what can be injected without being named."""
+    if not test.beyond_tolerance:
+        return model
+    drawn = parse(SWARM, model, beyond_tolerance=True)
+    return replace(model, swarm=tuple(name for name in drawn if name not in (*lacks, *CLOCKS)))
+
+
+def _here(model: FaultModel, test: Test) -> FaultModel:
+    """The fault model on this machine."""
+    model = _with_swarm(replace(model, holds="links.hold" in CARRIED[test.network]), test, _abilities(test).lacks)
+    if "partition" in CARRIED[test.network]:
+        return model
+    if _is_named(test) and any(name in NEED_CUTS for name in parse(test.faults, model, beyond_tolerance=True)):
+        raise UsageError(f"faults: partition {_cannot_cut()}")
+    return replace(model, groups={group: replace(tolerance, cut=False) for group, tolerance in model.groups.items()})
+
+
+def _on_hosts(model: FaultModel, test: Test) -> FaultModel:
+    """The fault model on remote hosts: kills and pauses, and the faults between servers that the network has."""
+    cuts, holds = test.network in ("nftables", "proxies"), test.network == "proxies"
+    swarm = ("kill", "pause", *(NEED_CUTS if cuts else ()), *(("late-answers",) if holds else ()))
+    able = (*swarm, *(("links.hold", "clients.timeout", "packets.delay") if holds else ()))
+    asked = parse(test.faults, model, beyond_tolerance=True) if _is_named(test) else [f.family for f in test.schedule]
+    if others := ", ".join(sorted({*asked} - {*able})):
+        hint = "" if holds else "; partitions need --network nftables or proxies, and holds need proxies"
+        raise UsageError(f"faults: remote servers do not support {others}: choose from {', '.join(able)}{hint}")
+    shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
+    return replace(model, swarm=swarm, shapes=shapes, holds=holds)
+
+
+def _cannot_cut() -> str:
+    advice = network_advice(networks_with(["partition"]), external=True)
+    return f"needs a network that supports partitions: {advice}"
+
+
+def _is_named(test: Test) -> bool:
+    return test.faults != NONE and not is_swarm(test.faults) and not test.schedule and not is_plan(test.faults)
+
+
+def _abilities(test: Test) -> Capabilities:
+    able = msgspec.structs.replace(of_processes(test), database=True, directories=True, lacks=LACKS)
+    if test.world == "remote" and test.network == "proxies":
+        return msgspec.structs.replace(able, networks=("proxies",), carried=CARRIED["proxies"])
+    if test.network == "loopback" and test.beyond_tolerance:  # else the fault model keeps cuts away
+        cuts = dict.fromkeys((*NEED_CUTS, "leaders"), f"this {_cannot_cut()}")
+        return msgspec.structs.replace(able, lacks=LACKS | cuts)
+    return able
+
+
+def _simulated_abilities(test: Test) -> Capabilities:
+    return Capabilities(
+        name="simulated mode",
+        carried=CARRIED["proxies"],
+        needs_linux=True,
+        local=True,
+        database=True,
+        directories=True,
+        traced=True,
+        lacks={name: why for name, why in LACKS.items() if name not in ONLY_SIMULATED} | NOT_SIMULATED,
+    )
+
+
+def _provenance(system: System, test: Test) -> Provenance:
+    assert system.database is not None
+    if test.remote is not None:  # the programs are on the hosts, and the result has their versions
+        return provenance(system.deploy.__module__, {})
+    programs = programs_of(system.database)
+    chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
+    said = versions(programs, find(programs, chosen))
+    for name, version in versions({name: programs[name] for name in newer}, newer).items():
+        said[f"{name} after the upgrade"] = version
+    return provenance(system.deploy.__module__, said)
+
+
+def _simulated_provenance(system: System, test: Test) -> Provenance:
+    return msgspec.structs.replace(_provenance(system, test), kernel=VERSION, host=properties())
+
+
+def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    from .runtime import AdapterRuntime  # It needs Linux.
+
+    if setting.test.remote is not None:
+        from .remote_backend import OnHosts  # paramiko is an extra
+
+        return AdapterRuntime(setting, OnHosts)
+    from .local_backend import RealTime
+
+    return AdapterRuntime(setting, RealTime)
+
+
+def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    has_containers = getattr(setting.system.database, "has_containers", False)
+    if has_containers and best_isolation() != "namespaces" and not obstacle():
+        raise UsageError(namespaces_required("a Compose application"))
+    if setting.system.fault_model.application and setting.test.rules.runs_as_docker:
+        from .application_world import ApplicationWorld  # It needs Linux, and loads the decoders.
+
+        return ApplicationWorld(setting)
+    from .runtime import AdapterRuntime
+    from .simulated_backend import VirtualTime  # It needs Linux.
+
+    return AdapterRuntime(setting, VirtualTime)
+
+
+KIND: Final = RuntimeKind(
+    fit=_fit, abilities=_abilities, provenance=_provenance, open=_open, can_be_simulated=is_supported()
+)
+SIMULATED_KIND: Final = RuntimeKind(
+    fit=_fit_simulated,
+    abilities=_simulated_abilities,
+    provenance=_simulated_provenance,
+    open=_open_simulated,
+    repeatable=True,
+    machine_note=isolation_note,
+    costly=True,
+)

@@ -1,0 +1,118 @@
+"""The back end that runs the servers of a database on this machine, in real time."""
+
+import os
+import socket
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from errno import ETIMEDOUT
+from functools import partial
+from pathlib import Path
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import CLOCKS, DISKS
+from splitbrain.systems.database import Site
+from splitbrain.systems.random_streams import derive
+
+from ..assertions.files import Deliver
+from ..kind import RuntimeConfig
+from ..nodes.clock import MonotonicClock
+from ..processes.clients.launcher import Launcher, launcher_of
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.launch import dying_with_us
+from ..processes.networks.network import (
+    Loopback,
+    Namespaces,
+    Network,
+    Proxies,
+    network_of,
+    require_for_external_servers,
+)
+from ..processes.shims.clock import ClockShim
+from ..processes.shims.disk import DiskShim
+from ..processes.shims.interceptor import Interceptor
+from ..processes.shims.preload import objection
+from ..processes.workspace import Workspace
+from .backend import Backend
+from .commands import commands_of
+from .local_server import LocalServer
+from .named_faults import named
+from .routes import Routes
+from .server import Server
+
+
+class RealTime(Backend):
+    """Raises UsageError if this machine cannot make the test's network."""
+
+    network: Network
+
+    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
+        require_for_external_servers(setting.test.network)
+        super().__init__(setting, workspace)
+        test, servers = setting.test, setting.deployment.servers
+        seed = derive(test.seed, "network")
+        self.network = network_of(test.network, (*servers, *self.clients), workspace.own, seed, setting.capture)
+        self.clock = MonotonicClock(time.monotonic_ns())
+        self.mailbox = Mailbox()
+        self.addresses = {name: self._address(number, name) for number, name in enumerate(servers, 1)}
+        self._routes = Routes(workspace.path)
+
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
+        """Raises UsageError if the test has faults of clocks or files, and the server's program does not ask libc."""
+        name, test = site.name, self.setting.test
+        site = replace(site, dial=partial(self._dial, name))
+        site.directory.mkdir()
+        deceits = named(test, (*CLOCKS, *DISKS))
+        if deceits and (reason := objection(commands_of(self.database, site)[0][0])):
+            raise UsageError(f"faults: {', '.join(sorted(deceits))}: {reason}")
+        prefix = (*self.network.prefix(name), *dying_with_us())
+        server = LocalServer(self.database, site, log, prefix, self.workspace.own, deliver)
+        syncs = bool(named(test, ["power"]))
+        route = partial(self._route, name) if isinstance(self.network, Proxies) else None
+        if syncs or route:
+            server.interceptor = Interceptor(self.directory / f"{name}.calls", syncs=syncs, route=route)
+        if deceits.intersection(CLOCKS):
+            server.clock = ClockShim(self.directory / f"{name}.clock")
+        if deceits.intersection(DISKS):
+            server.disk = DiskShim(self.directory / f"{name}.disk", site.directory, test.seed)
+        return server
+
+    def place(self, node: str) -> WorkerLocation:
+        if isinstance(self.network, Namespaces):
+            return WorkerLocation(namespaces=self.network.files(node))
+        if isinstance(self.network, Proxies):
+            return self._routes.place(node, partial(self._route, node))
+        return WorkerLocation()
+
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        return launcher_of(adapter, by_name, variables=variables)
+
+    def close(self) -> None:
+        super().close()
+        self._routes.close()
+
+    def _address(self, number: int, name: str) -> str:
+        """Where a server is to be found, with all its ports. On loopback there is a whole network of addresses."""
+        if not isinstance(self.network, Loopback | Proxies):
+            return self.network.address(name)
+        high, low = divmod(os.getpid() % 0x4000, 256)
+        return f"127.{64 + high}.{low}.{number}"
+
+    def _dial(self, node: str, address: str, port: int, timeout: float) -> socket.socket:
+        """Connect from the node's network, for the methods of the database that run in the bench."""
+        end = self.network.new_socket(node)
+        try:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            end.settimeout(timeout)
+            end.connect(self._route(node, (address, port)))
+        except OSError as error:
+            end.close()
+            raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
+        except BaseException:
+            end.close()
+            raise
+        return end
+
+    def _route(self, node: str, place: tuple[str, int]) -> tuple[str, int]:
+        return self.network.relay(node, self.addresses, place) if isinstance(self.network, Proxies) else place

@@ -1,0 +1,152 @@
+"""The back end that starts the servers of a database on remote hosts, one on each."""
+
+import errno
+import time
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault import Fault
+from splitbrain.systems.database import Site, ports_of, programs_of
+from splitbrain.systems.system import Deployment, System
+
+from ...definition.hosts import parse_host
+from ...definition.test import Test
+from ..assertions.files import Deliver
+from ..kind import RuntimeConfig
+from ..nodes.clock import MonotonicClock
+from ..processes.clients.launcher import Launcher, launcher_of
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.networks.network import Network
+from ..processes.workspace import Workspace
+from ..runtime import RuntimeRecord
+from ..ssh.firewalls import Firewalls, HostNetwork, firewall_problems
+from ..ssh.ssh import CONNECT
+from ..ssh.start_agents import reach, require_none
+from ..ssh.tunnel import entrance
+from ..ssh.upload import upload_for
+from .backend import Backend
+from .host import HostResponse, LinkRequest, Setup
+from .host_proxies import HostProxies
+from .remote_server import HostLine, RemoteServer
+from .routes import Routes
+from .server import Server
+
+
+class OnHosts(Backend):
+    """Clients run on this machine. Raises UsageError with the problems of all hosts before any server starts."""
+
+    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
+        super().__init__(setting, workspace)
+        test, deployment, system = setting.test, setting.deployment, setting.system
+        assert test.remote is not None
+        assert system.database is not None
+        names, hosts = list(deployment.servers), [parse_host(text) for text in dict.fromkeys(test.remote.hosts)]
+        if len(hosts) < len(names):
+            raise UsageError(
+                f"each server of {system.name} needs its own host: pass {len(names)} hosts, or lower --servers"
+            )
+        if unknown := sorted(dict(test.binaries).keys() - programs_of(system.database).keys()):
+            raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
+        code = upload_for(test, system)
+        self._relocations = code.bundle.manifest.relocations
+        with ExitStack() as stack:
+            agents, problems = reach(hosts[: len(names)], test.remote, code)
+            self._agents = dict(zip(names, agents, strict=False))
+            self._lines = {name: HostLine(agent, name) for name, agent in self._agents.items()}
+            for line in self._lines.values():
+                stack.callback(line.close)
+                stack.callback(line.agent.close)
+            self._versions: dict[str, str] = {}
+            with ThreadPoolExecutor() as pool:
+                for found in pool.map(lambda name: list(self._inspect(name, test, deployment, system)), self._agents):
+                    problems += found
+            if test.network == "nftables":
+                problems += firewall_problems(agents, "use --network loopback to test without partitions")
+            require_none(problems)
+            self.network = network = self._connect(test)
+            self._stack = stack.pop_all()
+        self.clock = MonotonicClock(time.monotonic_ns())
+        self.mailbox = Mailbox()
+        self.addresses = {name: network.address(name) for name in names}
+        self._routes = Routes(workspace.path)
+        self._hidden = {agent.listens: agent for agent in self._agents.values() if agent.address != agent.listens}
+        """The hosts behind a jump host or a translated address. Workers reach them through SSH, with any driver."""
+        self._servers: dict[str, RemoteServer] = {}
+        self._units: set[int] = set()
+        """The faults of which hosts were told. A host's counts of others are ignored."""
+
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
+        self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name], deliver)
+        return self._servers[site.name]
+
+    def place(self, node: str) -> WorkerLocation:
+        return self._routes.place(node, self._route) if self._hidden else WorkerLocation()
+
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        return launcher_of(adapter, by_name, variables=variables)
+
+    def programs(self) -> tuple[dict[str, str], dict[str, str]]:
+        return {}, {}  # each host finds its own
+
+    def completed(self, record: RuntimeRecord) -> RuntimeRecord:
+        where = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
+        return replace(record, facts=(*where, *record.facts))
+
+    def close(self) -> None:
+        with self._stack:
+            super().close()
+            self._routes.close()
+
+    def _inspect(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
+        """Tell a host which server it runs. Yields the reasons why it cannot."""
+        assert system.database is not None
+        agent, line = self._agents[name], self._lines[name]
+        addresses = {server: each.listens for server, each in self._agents.items()}
+        options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
+        answer = line.ask(
+            Setup(
+                system=self._relocations.get(test.system, test.system),
+                project=agent.project,
+                name=name,
+                addresses=addresses,
+                options=options,
+                binaries=dict(test.binaries),
+                workload=test.workload,
+                groups=dict(deployment.groups),
+                proxies=test.seed if test.network == "proxies" else None,
+            )
+        )
+        self._versions[name] = ", ".join(answer.words)
+        yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in answer.problems)
+        if [*addresses.values()].count(agent.listens) > 1 or ":" in agent.listens:
+            yield f"{agent.host}: its address is {agent.listens}: each host needs its own IPv4 address"
+        if port := ports_of(system.database).get(deployment.groups[name]):
+            try:
+                agent.dial(port, CONNECT).close()
+            except ConnectionRefusedError:
+                pass  # the host is reached, and no server runs yet
+            except OSError as error:
+                yield f"{agent.host}: clients cannot reach port {port}: {error.strerror or error}"
+
+    def _connect(self, test: Test) -> Network:
+        if test.network == "proxies":
+            return HostProxies(self._agents, self._ask)
+        return (Firewalls if test.network == "nftables" else HostNetwork)(self._agents, "", inner=True)
+
+    def _ask(self, name: str, request: LinkRequest) -> HostResponse:
+        self._units.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)
+        answer = self._servers[name].ask(request)
+        return HostResponse(counts={unit: count for unit, count in answer.counts.items() if unit in self._units})
+
+    def _route(self, place: tuple[str, int]) -> tuple[str, int]:
+        address, port = place
+        try:
+            return entrance(self._hidden[address].dial(port, CONNECT)) if address in self._hidden else place
+        except OSError as error:
+            raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None

@@ -1,0 +1,25 @@
+"""Leads the connections of workers to other places than those that they name, such as proxies and tunnels."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from ..processes.clients.worker import WorkerLocation
+from ..processes.shims.interceptor import Interceptor
+
+
+class Routes:
+    """Has an interceptor for each node, with its socket in `workspace`."""
+
+    def __init__(self, workspace: Path) -> None:
+        self._workspace = workspace
+        self._interceptors: dict[str, Interceptor] = {}
+
+    def place(self, node: str, route: Callable[[tuple[str, int]], tuple[str, int]]) -> WorkerLocation:
+        """The place of the node's workers. `route` gives the address and port that they get for those they name."""
+        if node not in self._interceptors:
+            self._interceptors[node] = Interceptor(self._workspace / f"{node}.connects", route=route)
+        return WorkerLocation(interceptor=self._interceptors[node].path)
+
+    def close(self) -> None:
+        for interceptor in self._interceptors.values():
+            interceptor.close()

@@ -1,0 +1,258 @@
+"""The back end that runs the servers of a database, its clients and its adapter under the tracer, in virtual time."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from ipaddress import IPv4Address
+from itertools import islice, permutations
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.fault import TriggerEvent
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.primitives import Named
+from splitbrain.reports.model.server_record import LogLine
+from splitbrain.reports.traffic.transfer import Transfer
+from splitbrain.support.units import SECOND
+from splitbrain.systems.database import Site
+from splitbrain.systems.random_streams import derive, stream
+from splitbrain.systems.stores.adapter import is_sans_io
+
+from ..actions import Completed
+from ..assertions.files import Deliver
+from ..kind import RuntimeConfig
+from ..processes.clients.launcher import Launcher, Processes
+from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.recorder import LONGEST_LINE, MOST_LINES
+from ..processes.workspace import Workspace
+from ..runtime import RuntimeLog, RuntimeRecord, StoppedProcess
+from ..tracer.assertion_files import traced_files
+from ..tracer.capture import PacketCapture
+from ..tracer.changes import Naming
+from ..tracer.file_calls import FileCalls
+from ..tracer.inline_workers import InlineLauncher
+from ..tracer.limits import limits_in
+from ..tracer.log_times import LogTimes
+from ..tracer.machine import Machine
+from ..tracer.name_server import NameServer
+from ..tracer.relay import Relay
+from ..tracer.simulated_clock import SimulatedClock
+from ..tracer.simulation import WORKSPACE, Simulation, require_tracer, with_subjects
+from ..tracer.workers import SimulatedMailbox, TracedLauncher
+from . import adapter_calls
+from .backend import Backend
+from .server import Server
+from .silent_servers import bypass_warning, silence_warning
+from .traced_server import TracedServer
+
+FIRST: Final = IPv4Address("198.18.0.1")
+"""The address of the first server. The other servers follow, and then the clients."""
+OF_WORKERS: Final = (adapter_calls.__name__, "encodings.idna")
+"""The modules that nearly every worker needs. Python loads the second one at its first connection."""
+BACKOFF: Final = 3
+"""In one of so many runs, TCP resends with the backoff of Linux after a long cut."""
+
+
+class VirtualTime(Backend):
+    """Time jumps from one event to the next, and the seed decides everything. Raises UsageError without a tracer."""
+
+    clock: SimulatedClock
+    network: Relay
+    mailbox: SimulatedMailbox[Completed | Server | BaseException]
+    calm_look = 0.4  # under the tracer, a look costs as much as an operation
+
+    def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
+        require_tracer()
+        super().__init__(setting, workspace)
+        self.recalls_workers = not is_sans_io(self.database)  # A new inline worker costs less than a recall.
+        servers = setting.deployment.servers
+        self._addresses = {name: str(FIRST + number) for number, name in enumerate((*servers, *self.clients))}
+        self.addresses = {name: self._addresses[name] for name in servers}
+        self.directory = WORKSPACE
+        self._simulation = Simulation(workspace.path, setting.test.seed, setting.test.date, setting.test.rules)
+        self.clock = SimulatedClock(self._simulation)
+        self._capture = PacketCapture(setting.capture, self._simulation.timers) if setting.capture else None
+        self._machines: dict[str, Machine] = {}
+        """The machine that runs the programs of each node. All clients are workers."""
+        self.network = Relay(self._simulation, self._addresses, self._machines, setting.trace, self._capture)
+        self.network.backs_off = not self._simulation.is_former and derive(setting.test.seed, "backoff") % BACKOFF == 0
+        self._name_hosts()
+        self.mailbox = SimulatedMailbox(self.clock)
+        self._file_calls: list[FileCalls] = []
+        self._log_times: dict[str, LogTimes] = {}
+        self._keeps_logs = setting.logs is not None
+        self._log = (setting.logs or workspace.path) / "adapter.log"
+
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
+        directory, caller = self.workspace.path / site.name, partial(self.caller, site.name)
+        directory.mkdir()
+        assertions = traced_files(site.name, self._simulation, self.setting.test.rules, deliver)
+        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
+        server.counts_udp_ports = self.setting.test.rules.counts_udp_ports
+        tolerance = self.setting.system.fault_model.tolerance(site.group)
+        server.disk.leaves_zeros &= tolerance.zeros
+        if tolerance.reorder:
+            server.disk.naming = Naming.FILE
+        self._machines[site.name] = server.machine
+        for port in site.localhost_ports.get(site.name, ()):
+            self.network.route_localhost(port, site.name)
+        if self.setting.trace:
+            server.machine.file_calls = FileCalls(self._simulation, site.name)
+            self._file_calls.append(server.machine.file_calls)
+        if new_recorder := self.setting.line_recorder:
+            server.machine.lines = new_recorder(site.name, self._simulation.locate, self.network.connection_of)
+            self._simulation.ask_at("lines")
+        if self._keeps_logs:
+            server.log_times = self._log_times[site.name] = LogTimes(log)
+        return server
+
+    def read_assertions(self) -> None:
+        if self.assertions is not None:
+            self.assertions.look(0)
+
+    def place(self, node: str) -> WorkerLocation:
+        return WorkerLocation(address=self._addresses[node])
+
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        simulation = self._simulation
+        if is_sans_io(self.database):
+            return InlineLauncher(adapter, simulation, self.clock, self.network)
+        address = self._addresses[self.clients[0]]
+        process = TracedLauncher(simulation, self.clock, address, self._log, variables, OF_WORKERS)
+        self._machines |= dict.fromkeys(self.clients, process.machine)
+        launcher = Processes(process, adapter, by_name)
+        # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
+        self.clock.sleep(-simulation.now % SECOND / SECOND)
+        return launcher
+
+    @property
+    def simulator(self) -> Simulation:
+        return self._simulation
+
+    def begin(self, injector: FaultInjector) -> None:
+        """The set-up becomes durable, as it would if it were long ago. So a power failure loses no table."""
+        self._simulation.tracer.sync()
+        if self._capture is not None:
+            self._capture.begin()
+
+        def fire(moment: TriggerEvent, type_: str, node: Named) -> None:
+            if injector.fire_at_disk(moment, type_, node):
+                self.mailbox.ring()  # The main loop is in a wait whose end was computed without the fault.
+
+        self._simulation.fire, self._simulation.at_point = fire, injector.at_point
+
+    def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
+        origin = self._simulation.now - self.clock.now
+
+        def tell(observe: Callable[[str, str, int], bool], src: str, dst: str, sent: int) -> None:
+            if observe(src, dst, sent - origin):
+                complete()
+                self._simulation.timers.call(0, self.mailbox.ring)
+
+        for src, dst in permutations(self.addresses, 2):
+            self.network.listen(src, dst, partial(tell, count.hear, src, dst))
+        if count.needs_sends:
+            for src, dst in permutations(self._addresses, 2):
+                self.network.listen_to_sends(src, dst, partial(tell, count.hear_send, src, dst))
+
+    def await_network(self) -> None:
+        self.network.backs_off = False
+        if (left := self.network.resent - self._simulation.now) > 0:
+            self.clock.sleep(left / SECOND)
+
+    def block_writes(self, name: str, time: int) -> None:
+        self._machines[name].block_writes(time)
+
+    def release(self, name: str) -> list[StoppedProcess]:
+        return self._machines[name].release()
+
+    def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
+        found: defaultdict[str, list[str]] = defaultdict(list)
+        for name, server in servers.items():
+            for limit in limits_in(server.log, self._simulation.date, error):
+                found[limit].append(name)
+            if host := self.network.name_server and self.network.name_server.unknown.get(name):
+                found[f"tried to resolve {host}, which is not a service in this run"].append(name)
+            if place := self.network.outside.get(name):
+                found[f"tried to connect to {place}, but no address outside the run can be reached"].append(name)
+        return [*self._simulation.remarks, *with_subjects(found)]
+
+    def partners(self, op: Invocation) -> list[str]:
+        origin = self._simulation.now - self.clock.now
+        return self.network.contacts.partners(op.node or "", origin + op.time)
+
+    def silent_servers(self) -> str:
+        machines = {name: self._machines[name].number for name in self.addresses}
+        origin = self._simulation.now - self.clock.now
+        sockets = {name: self._simulation.tracer.other_sockets(number) for name, number in machines.items()}
+        groups = self.setting.deployment.groups
+        return bypass_warning(sockets) or silence_warning(self.network.contacts, machines, groups, origin, sockets)
+
+    def completed(self, record: RuntimeRecord) -> RuntimeRecord:
+        """The warnings name what was not simulated. The hash is of all packets, with their times."""
+        relay, simulation = self.network, self._simulation
+        origin = simulation.now - self.clock.now  # The history begins when the servers are ready.
+        packets, digest = relay.arrivals
+        trace = RuntimeLog(
+            count=packets,
+            hash=digest,
+            forced=simulation.forced,
+            transfers=_since(origin, relay.transfers),
+            undelivered=_since(origin, relay.undelivered),
+            file_calls=[replace(each, time=each.time - origin) for log in self._file_calls for each in log.calls],
+            calls=partial(simulation.calls, origin),
+            files_read=simulation.files_read,
+            server_files=simulation.server_files,
+            origin=origin,
+        )
+        problems = [self._capture.problem] if self._capture and self._capture.problem else []
+        servers = record.servers and replace(record.servers, logs=self._log_lines(origin))
+        warnings = (*record.warnings, *simulation.warnings, *problems)
+        addresses = ", ".join(map(" ".join, self._addresses.items()))
+        facts = (*record.facts, ("addresses", addresses)) if self._capture else record.facts
+        if relay.resent:
+            facts = (*facts, ("TCP", "retransmits with backoff after a long partition"))
+        return replace(record, trace=trace, servers=servers, warnings=warnings, facts=facts)
+
+    def close(self) -> None:
+        self.clock.close()
+        self._simulation.close()
+        super().close()
+        if self._capture is not None:
+            self._capture.close()
+        if self._log.exists() and not self._log.stat().st_size:
+            self._log.unlink()
+
+    def _name_hosts(self) -> None:
+        """The host names of a group lead to each of its servers.
+
+        The names of containers, as in `shop-api-2`, depend on the project's folder. So only the name server has them.
+        """
+        aliases, own_names, containers = [], [], []
+        for name, group in self.database.groups.items():
+            servers = [server for server, its in self.setting.deployment.groups.items() if its == name]
+            for number, address in enumerate(map(self.addresses.__getitem__, servers), 1):
+                hosts = name, *group.hosts
+                containers += [(f"{self.setting.system.name}-{each}-{number}", address) for each in hosts]
+                aliases += [(each, address) for each in dict.fromkeys(hosts) if each != group.hostname]
+                own_names += [(group.hostname, address)] if group.hostname else []
+        self._simulation.tracer.name_hosts(self._addresses, self.clients, aliases, own_names)
+        if not self._simulation.is_former:
+            known = (("localhost", "127.0.0.1"), *self._addresses.items(), *aliases, *own_names, *containers)
+            self.network.name_server = NameServer(known, stream(self.setting.test.seed, "names"))
+
+    def _log_lines(self, origin: int) -> tuple[LogLine, ...]:
+        """The lines that the servers wrote from this time of the simulation on. Their own clocks may be wrong."""
+        lines: list[LogLine] = []
+        for server, log in self._log_times.items():
+            own = (LogLine(server, time - origin, text[:LONGEST_LINE]) for time, text in log.lines(origin))
+            lines += islice(own, MOST_LINES)
+        return tuple(sorted(lines, key=lambda line: line.time))
+
+
+def _since(origin: int, transfers: Iterable[Transfer]) -> list[Transfer]:
+    return [replace(each, sent=each.sent - origin, arrived=each.arrived - origin) for each in transfers]

@@ -1,0 +1,207 @@
+"""Collects the assertions and events of all servers of a run, and adds them to the world's record."""
+
+import os
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.model.assertions import MAY_BE_LOST, Assertion, AssertionKind, run_sentence
+from splitbrain.reports.model.record import Finding
+from splitbrain.reports.model.server_record import LogLine
+
+from ..runtime import RuntimeRecord
+from .files import Chunk, Deliver
+from .lines import Evaluation, Event, entries_in, shown
+from .python_catalogue import declared_in
+
+MOST_FINDINGS: Final = 20
+MOST_ASSERTIONS: Final = 5000
+"""Further assertions are not listed, but they are still judged."""
+MOST_EVENTS: Final = 2000
+"""Of each server, the record has so many events: the first half, and the last."""
+BUFFER: Final = 4096
+"""The C library writes the buffer of a file in multiples of so many bytes."""
+FLUSH: Final = "flush after each line (with the SDK for C++, call fflush(NULL))"
+
+
+@dataclass
+class _Stream:
+    """The number of bytes that a file has delivered, and those at its end that are no whole line yet."""
+
+    size: int = 0
+    rest: bytearray = field(default_factory=bytearray)
+
+
+class Collector:
+    """Any thread may deliver chunks. `now` gives the time of a clock that is never set (nanoseconds)."""
+
+    def __init__(self, now: Callable[[], int]) -> None:
+        self._now = now
+        self._project = os.path.join(os.getcwd(), "")
+        """Files below it are shown by their relative paths."""
+        self._lock = threading.Lock()
+        self._streams: dict[tuple[str, str], _Stream] = {}
+        self._assertions: dict[tuple[AssertionKind, str], Assertion] = {}
+        self._sources: set[str] = set()
+        """The files that have the listed assertions."""
+        self._findings: dict[str, Finding] = {}
+        self._events: dict[str, list[LogLine]] = {}
+        self._dropped = Counter[str]()
+        self._has_written: dict[str, bool] = {}
+        """For each server that has opened a file."""
+        self._problem = ""
+        """The first reason why a broken assertion may have been missed."""
+        self._warnings: dict[str, str] = {}
+        """By their subjects, so that each names only the first server."""
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether an assertion has been broken by now."""
+        return bool(self._findings)
+
+    def note_on(self, error: BaseException) -> None:
+        """Name the first broken assertion in an error that ends a run without a result, as when a start fails."""
+        if first := min(self._findings.values(), key=lambda each: each.time, default=None):
+            error.add_note(f"before that, {first.node} violated {first.name}: {first.sentence}")
+
+    def deliver_from(self, server: str) -> Deliver:
+        """The function that takes the chunks of this server."""
+        return partial(self._take, server)
+
+    def added_to(self, record: RuntimeRecord, end: int, origin: int = 0) -> RuntimeRecord:
+        """The record of a run that lasted until `end`, and whose time 0 was at `origin` of this clock."""
+
+        def within_run(time: int) -> int:
+            return min(max(0, time - origin), end)
+
+        for source in sorted(self._sources):
+            for entry in declared_in(source):
+                self._list(entry)
+        assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
+        findings = sorted(self._findings.values(), key=lambda each: each.time)
+        events = sorted((each for own in self._events.values() for each in own), key=lambda each: each.time)
+        if problem := self._problem or self._unflushed():
+            record = replace(record, objection=("unknown", problem), doubts=("lost-assertions",))
+        return replace(
+            record,
+            assertions=assertions,
+            findings=tuple(replace(each, time=within_run(each.time)) for each in findings),
+            events=tuple(replace(each, time=within_run(each.time)) for each in events),
+            facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
+            warnings=(*record.warnings, *self._all_warnings()),
+        )
+
+    def _unflushed(self) -> str:
+        """The problem if all files are empty. Each SDK begins with its version, so their buffers were lost."""
+        if not self._has_written or any(self._has_written.values()):
+            return ""
+        return (
+            f"{MAY_BE_LOST}, because the servers opened their assertion files but left them empty; write a first line "
+            f'such as {{"started": true}}, and {FLUSH}'
+        )
+
+    def _all_warnings(self) -> Iterator[str]:
+        yield from self._warnings.values()
+        for server, count in self._dropped.items():
+            yield f"{server} wrote too many events, so {count:,} from the middle of the run are not shown"
+
+    def _take(self, server: str, chunk: Chunk) -> None:
+        with self._lock:
+            time = self._now() + chunk.offset
+            stream = self._streams.setdefault((server, chunk.file), _Stream())
+            stream.size += len(chunk.data)
+            self._has_written[server] = self._has_written.get(server, False) or bool(chunk.data)
+            # A writer that goes on at its old position in a truncated file leaves zeros before it.
+            whole, newline, rest = chunk.data.replace(b"\0", b"").rpartition(b"\n")
+            if newline:
+                for line in bytes(stream.rest + whole).split(b"\n"):
+                    self._take_line(server, line, time)
+                stream.rest.clear()
+            stream.rest += rest
+            if chunk.problem:
+                self._doubt(server, chunk.problem)
+            if chunk.is_last:
+                self._end(server, self._streams.pop((server, chunk.file)), time)
+
+    def _take_line(self, server: str, line: bytes, time: int) -> None:
+        if reason := self._read(server, line, time):
+            text = truncate_text(line.decode(errors="replace"), 200)
+            self._doubt(server, f"wrote a line that cannot be read; {reason}: {text}")
+
+    def _end(self, server: str, stream: _Stream, time: int) -> None:
+        """A kill may have cut the last line. That is no error, unless a buffer was lost. A whole entry counts."""
+        is_cut = bool(self._read(server, bytes(stream.rest), time))
+        if is_cut and stream.size % BUFFER == 0:
+            self._doubt(server, f"buffers its assertion file, so a kill lost its last lines; {FLUSH}")
+
+    def _read(self, server: str, line: bytes, time: int) -> str:
+        """Note the entries of a line. Returns why it cannot be read, or ""."""
+        try:
+            for entry in entries_in(line.decode(errors="replace")):
+                if isinstance(entry, Event):
+                    self._note_event(server, entry, time)
+                else:
+                    self._list(entry)
+                    if entry.is_broken:
+                        self._note_broken(server, entry, time)
+        except ValueError as error:
+            return truncate_text(str(error), 200)
+        return ""
+
+    def _doubt(self, server: str, problem: str) -> None:
+        what, _, details = problem.partition("; ")
+        self._problem = self._problem or f"{MAY_BE_LOST}, because a server {what}; {server}: {details}"
+
+    def _note_event(self, server: str, event: Event, time: int) -> None:
+        events = self._events.setdefault(server, [])
+        events.append(LogLine(server, time, event.text))
+        if len(events) > MOST_EVENTS:
+            del events[MOST_EVENTS // 2]
+            self._dropped[server] += 1
+
+    def _list(self, evaluation: Evaluation) -> None:
+        kind, name = evaluation.kind, evaluation.name
+        known = self._assertions.get((kind, name))
+        if known is None and len(self._assertions) >= MOST_ASSERTIONS:
+            self._warnings.setdefault(
+                "assertions",
+                f"only the first {MOST_ASSERTIONS:,} assertions are listed: put values into the details of an "
+                "assertion, not into its message",
+            )
+        elif known is None or (evaluation.is_met and not known.met):
+            location = self._location(evaluation)
+            self._assertions[kind, name] = Assertion(kind=kind, message=name, location=location, met=evaluation.is_met)
+            if evaluation.location is not None and evaluation.location.file:
+                self._sources.add(evaluation.location.file)
+
+    def _note_broken(self, server: str, evaluation: Evaluation, time: int) -> None:
+        """Keep the earliest finding of each assertion. The files of different servers are not read in order."""
+        known = self._findings.get(evaluation.name)
+        if len(self._findings) < MOST_FINDINGS if known is None else time < known.time:
+            self._findings[evaluation.name] = _finding(server, evaluation, self._location(evaluation), time)
+
+    def _location(self, evaluation: Evaluation) -> str:
+        return evaluation.place.removeprefix(self._project)
+
+
+def _finding(server: str, evaluation: Evaluation, location: str, time: int) -> Finding:
+    function, details = evaluation.function, shown(evaluation.details)
+    sentence = "unreachable code was reached" if evaluation.kind == "unreachable" else "the assertion is false"
+    sentence += f" at {location}" if location else ""
+    sentence += f" in {function}" if function else ""
+    sentence += f", with {details}" if details else ""
+    return Finding(
+        monitor=evaluation.name,
+        sentence=sentence,
+        node=server,
+        time=time,
+        is_assertion=True,
+        location=location,
+        function=function,
+    )

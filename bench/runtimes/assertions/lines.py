@@ -1,0 +1,151 @@
+"""Reads the lines that the SDKs of Antithesis write (their protocol 1.1), and the same lines without optional fields.
+
+{"antithesis_assert": {"assert_type": "always", "message": "no gaps", "condition": false}}
+{"snapshot sent": {"to": "s2"}}
+"""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Final, Literal
+
+import msgspec
+
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.model.assertions import AssertionKind
+
+ASSERTION: Final = "antithesis_assert"
+SETUP: Final = "antithesis_setup"
+IGNORED: Final = ("antithesis_sdk", "antithesis_guidance")
+"""The version of the SDK, and hints for a fuzzer. An assertion with guidance has a line of its own too."""
+
+LONGEST_NAME, LONGEST_DETAILS = 300, 600
+"""Characters that are kept of a message or a path, and of details."""
+
+_DECODER: Final = json.JSONDecoder(strict=False)  # the SDK for C++ does not escape control characters
+_TEXT_OR_NO_NUMBER: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
+_IN_JSON: Final = {"nan": "NaN", "-nan": "NaN", "inf": "Infinity"}
+
+
+class Location(msgspec.Struct, frozen=True):
+    file: str | None = None
+    function: str | None = None
+    begin_line: int | None = None
+
+
+_NOWHERE: Final = Location("file", "function", 0)
+"""The placeholders that the SDK for Java writes in a program that was built without its instrumentor."""
+
+
+class Evaluation(msgspec.Struct, frozen=True):
+    """One result of an assertion. Without `hit` it is an entry of the catalogue, which only says that it exists."""
+
+    assert_type: Literal["always", "sometimes", "reachability"]
+    message: str
+    condition: bool | None = None
+    hit: bool = True
+    must_hit: bool | None = None
+    location: Location | None = None
+    details: Any = None
+
+    def __post_init__(self) -> None:
+        is_reachability = self.assert_type == "reachability"
+        if self.condition is None and (self.must_hit is None if is_reachability else self.hit):
+            raise ValueError("`condition` must be true or false")
+
+    @property
+    def kind(self) -> AssertionKind:
+        if self.assert_type == "reachability":
+            is_wanted = self.condition if self.must_hit is None else self.must_hit
+            return "reachable" if is_wanted else "unreachable"
+        if self.assert_type == "always" and self.must_hit is False:
+            return "always_or_unreachable"
+        return self.assert_type
+
+    @property
+    def is_met(self) -> bool:
+        """As `Assertion.met`."""
+        return self.hit and (self.assert_type != "sometimes" or bool(self.condition))
+
+    @property
+    def is_broken(self) -> bool:
+        return self.hit and (self.kind == "unreachable" or (self.assert_type == "always" and not self.condition))
+
+    @property
+    def name(self) -> str:
+        """The message, safe to print."""
+        return truncate_text(self.message, LONGEST_NAME) or self.place or self.kind
+
+    @property
+    def place(self) -> str:
+        """Such as `store.py:25`; "" if the file is not known."""
+        if self.location is None or not self.location.file:
+            return ""
+        file, line = truncate_text(self.location.file, LONGEST_NAME), self.location.begin_line
+        return f"{file}:{line}" if line else file
+
+    @property
+    def function(self) -> str:
+        return truncate_text(self.location.function or "", LONGEST_NAME) if self.location else ""
+
+
+class Event(msgspec.Struct, frozen=True):
+    """Something that a server tells of itself."""
+
+    name: str
+    details: Any
+
+    @property
+    def text(self) -> str:
+        return f"{truncate_text(self.name, LONGEST_NAME)} {shown(self.details)}".rstrip()
+
+
+def entries_in(line: str) -> Iterator[Evaluation | Event]:
+    """The entries of a line. Raises ValueError with the reason if a part of the line cannot be read.
+
+    The SDK for Rust writes the end of a line by itself, so two threads can put their objects on one line.
+    """
+    if "nan" in line or "inf" in line:  # as the SDK for C++ writes such numbers
+        line = _TEXT_OR_NO_NUMBER.sub(lambda found: _IN_JSON.get(found[0], found[0]), line)
+    while line := line.strip():
+        try:
+            entry, end = _DECODER.raw_decode(line)
+        except ValueError:
+            raise ValueError("it is not JSON") from None
+        except RecursionError:
+            raise ValueError("its JSON is nested too deeply") from None
+        if not isinstance(entry, dict):
+            raise ValueError("it is not a JSON object")
+        line = line[end:]
+        if "assert_type" in entry:
+            raise ValueError(f'the assertion must be wrapped in {{"{ASSERTION}": …}}')
+        for name, value in entry.items():
+            if name == ASSERTION:
+                yield _evaluation(value)
+            elif name == SETUP:
+                yield Event("setup complete", value.get("details") if isinstance(value, dict) else value)
+            elif name not in IGNORED:
+                yield Event(name, value)
+
+
+def shown(details: object) -> str:
+    """Details as JSON that is safe to print; "" if there are none."""
+    try:
+        return "" if details in (None, {}) else truncate_text(json.dumps(details, ensure_ascii=False), LONGEST_DETAILS)
+    except RecursionError:
+        return "details that are nested too deeply"
+
+
+def _evaluation(value: object) -> Evaluation:
+    """The Python SDK writes a condition as it is given, such as `[]`, and judges it by its truth. Other writers must
+    give true or false. All SDKs write `display_type`. The text "false" is taken for a mistake in any case."""
+    if isinstance(value, dict) and "display_type" in value and value.get("condition", "false") != "false":
+        value = {**value, "condition": bool(value["condition"])}
+    try:
+        evaluation = msgspec.convert(value, Evaluation)
+    except msgspec.ValidationError as error:
+        kinds = "; expected always, sometimes or reachability" if "$.assert_type" in str(error) else ""
+        message = value.get("message") if isinstance(value, dict) else None
+        which = f"in “{truncate_text(message, 60)}”, " if isinstance(message, str) else ""
+        raise ValueError(f"{which}{error}{kinds}") from None
+    return msgspec.structs.replace(evaluation, location=None) if evaluation.location == _NOWHERE else evaluation

@@ -1,0 +1,136 @@
+"""The abilities of a world, and the refusal of tests that ask for more."""
+
+import sys
+from collections.abc import Callable, Collection, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import DISKS, PACKETS, PROCESSES, Family
+from splitbrain.nemesis.fault import Fault
+
+from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
+from ..definition.test import Test
+
+ELSEWHERE: Final = "use Linux in a container, a virtual machine or WSL"
+ON_APPLE_SILICON: Final = (
+    "on Apple silicon, which has no simulator for external servers, start a Linux container with "
+    "`--cap-add SYS_PTRACE`, and use --mode real --network proxies"
+)
+
+NetworkAdvice = Callable[[Collection[str], bool], str]
+"""Says how to get one of these networks, given whether the servers are external (network_advice.py)."""
+
+
+class Capabilities(Struct, frozen=True, kw_only=True):
+    """The abilities of a world for one test."""
+
+    name: str
+    """How a refusal names the world, as in "the simulated world"."""
+    networks: Collection[str] = ("loopback",)
+    """The values of `--network` that it takes."""
+    carried: Collection[Family] = ()
+    """The families that the test's network carries out, packet by packet."""
+    needs_linux: bool = False
+    local: bool = False
+    """Whether the servers are processes of this machine."""
+    database: bool = False
+    """Whether the servers are the programs of a database."""
+    directories: bool = False
+    """Whether each server has a real directory."""
+    traced: bool = False
+    """Whether the servers and their network run under the tracer."""
+    lacks: Mapping[str, str] = {}
+    """Further families and patterns that it cannot inject, each with the reason and what to do."""
+
+    @property
+    def can_reset(self) -> bool:
+        """Whether it can refuse and reset the connections of external servers."""
+        return self.database and "packets.reset" in self.carried
+
+
+def of_processes(test: Test) -> Capabilities:
+    """The abilities of a world whose servers are processes, on this machine or on hosts."""
+    if test.world == "remote":
+        return Capabilities(name="remote mode", networks=("loopback", "nftables"), needs_linux=True)
+    carried = CARRIED.get(test.network, ())
+    return Capabilities(
+        name=f"--network {test.network}", networks=NETWORKS, carried=carried, needs_linux=True, local=True
+    )
+
+
+def networks_with(families: Collection[str]) -> list[str]:
+    """Return the networks of real mode that support all these fault types."""
+    return [name for name, carried in CARRIED.items() if carried.issuperset(families)]
+
+
+def require_world(able: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
+    """Raises UsageError unless the world can run here, in the test's network, and keep what is asked for."""
+    if keep_data and not able.directories:
+        raise UsageError(
+            f"--keep-data applies only to external programs: the servers of {test.system} have no data directories"
+        )
+    if keep_data and test.remote is not None:
+        raise UsageError("--keep-data applies only to servers on this machine: remove the option")
+    require_platform(able, test)
+    if (test.world == "remote") != (test.remote is not None):
+        raise UsageError("--mode remote and --host (or --hosts) must be used together")
+    if test.network not in NETWORKS:
+        raise UsageError(f"unknown network {test.network!r}: choose from {', '.join(NETWORKS)}")
+    if test.network not in able.networks:
+        raise UsageError(f"--network {test.network} requires --mode real: {able.name} has its own network")
+    if test.upgrade and not (able.database and able.local):
+        raise UsageError(
+            "--upgrade applies only to external servers that Splitbrain starts on this machine: remove the option"
+        )
+    if capture and not able.traced and not (able.local and test.network in CAPTURING):
+        advice = advise(CAPTURING, able.database)
+        raise UsageError(f"--pcap: {able.name} does not support packet capture: {advice}")
+
+
+def require_platform(able: Capabilities, test: Test) -> None:
+    """Raises UsageError if the world needs Linux, and this is another system."""
+    if able.needs_linux and not sys.platform.startswith("linux"):
+        advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and able.database else ELSEWHERE
+        raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
+
+
+def require_families(able: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
+    """Raises UsageError unless the world has the packets, processes and programs that these families act on."""
+    packets = [family for family in PACKETS if family in families and family not in able.carried]
+    if packets:
+        advice = advise(networks_with(packets), able.database)
+        raise UsageError(f"faults: {able.name} does not support {', '.join(packets)}: {advice}")
+    processes = [family for family in PROCESSES if family in families]
+    if processes and not able.local:
+        raise UsageError(f"faults: {able.name} has no local processes: use --mode real for {', '.join(processes)}")
+    if able.database and "links.hold" in families and "links.hold" not in able.carried:
+        advice = advise(networks_with(["links.hold"]), able.database)
+        raise UsageError(f"faults: {able.name} does not support links.hold: {advice}")
+    if "members" in families and not (able.database and able.local):
+        raise UsageError(
+            "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"
+        )
+    if "upgrade" in families and not test.upgrade:
+        raise UsageError("faults: upgrade needs two versions: pass --upgrade OLD:NEW")
+    disks = [family for family in (*DISKS, "power", "corruption") if family in families]
+    if disks and not able.database:
+        raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
+
+
+def require_rejections(able: Capabilities, faults: Collection[Fault]) -> None:
+    """Raises UsageError for a rejecting partition, unless the world can reset connections."""
+    if not able.can_reset and any(fault.reject for fault in faults):
+        raise UsageError(
+            "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "
+            "choose one of these, or remove it"
+        )
+
+
+def require_not_lacking(able: Capabilities, names: Collection[str]) -> None:
+    """Raises UsageError if the world lacks one of these families or patterns. Names all that have the same reason."""
+    lacking = [name for name in able.lacks if name in names]
+    if lacking:
+        reason = able.lacks[lacking[0]]
+        raise UsageError(f"faults: {', '.join(name for name in lacking if able.lacks[name] == reason)}: {reason}")

@@ -1,0 +1,73 @@
+"""Restores the clusters of runs whose bench and guardian were both killed, or whose undo failed."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster, is_secret
+from splitbrain.systems.running.clients import client_of
+from splitbrain.systems.running.description import cluster_of
+from splitbrain.systems.running.engine import Engine, shown
+from splitbrain.systems.running.images import login_of
+from splitbrain.systems.running.settings import settings_of
+
+from .cleanup_process import Guardian
+from .undo_log import UndoableCommand, UndoLog
+
+LONG: Final = 120
+
+
+def restore(ledger: UndoLog, say: Callable[[str], None]) -> bool:
+    """Undo the faults of a run and remove its data, and say what was done. Returns whether all is as it was."""
+    try:
+        run = ledger.run()
+        if ledger.is_held("guardian"):
+            say(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
+        with ledger.locked("guardian"):
+            steps = ledger.steps()
+            result = Guardian(ledger, _secrets(run.cluster)).restore()
+    except (OSError, UsageError, msgspec.DecodeError) as error:
+        left = ledger.directory.exists()
+        say(
+            f"{ledger.directory}: {error}"
+            if left
+            else "the cleanup process has undone the faults and removed the run's data"
+        )
+        return not left
+    done = [_undone(step) for step in steps if step not in ledger.steps()]
+    changes = [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
+    if not result.problems:
+        ledger.remove()
+        client = client_of(run.cluster)
+        verb = "removed" if client.removes else "the client cannot remove"
+        done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
+    for line in (*done, *result.problems, *changes):
+        say(f"{run.cluster.source}: {line}")
+    return not result.problems and not changes
+
+
+def _undone(step: UndoableCommand) -> str:
+    """The undo itself, unless it is a long script, as those of partitions between containers are."""
+    command = shown(step.undo)
+    return f"ran {command}" if len(command) < LONG else f"undid {step.name}"
+
+
+def _secrets(cluster: RunningCluster) -> dict[str, str]:
+    """The passwords from the cluster's file, if that still describes it, or else from its containers or variables."""
+    login = {}
+    with suppress(UsageError):
+        if "://" not in cluster.source and (now := cluster_of(cluster.source)).servers <= cluster.servers:
+            return now.secrets
+    with suppress(UsageError):
+        if cluster.containers and any(member.ports for member in cluster.containers.servers.values()):
+            engine = Engine(cluster.containers.engine)
+            servers = engine.inspect(member.name for member in cluster.containers.servers.values())
+            login = login_of(engine, servers, cluster.client)
+    with suppress(UsageError):
+        settings = settings_of(client_of(cluster), login | cluster.settings, Path(cluster.directory))
+        return {name: value for name, value in settings.items() if is_secret(name)}
+    return {}

@@ -1,0 +1,81 @@
+"""The bench's side of the guardian (cleanup_process.py): starts its process, and sends it requests."""
+
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import suppress
+from itertools import count
+from typing import Final
+
+import msgspec
+
+from ..processes.launch import search_path
+from . import cleanup_process
+from .cleanup_process import Request, Verb
+from .shell import Result
+from .undo_log import UndoableCommand, UndoLog
+
+GONE: Final = Result(("the cleanup process, which also runs the fault commands, has exited",))
+
+
+class GuardianLine:
+    """A guardian in a session of its own, so that signals from the terminal do not reach it. Safe for threads."""
+
+    def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
+        self.gone = False
+        self._process = subprocess.Popen(
+            [sys.executable, "-P", "-m", cleanup_process.__name__, ledger.name],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            env={**os.environ, "PYTHONPATH": search_path()},
+        )
+        self._numbers = count()
+        self._open: dict[int, Future[Result]] = {}
+        self._lock = threading.Lock()
+        self._send(secrets)
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    def ask(self, verb: Verb, steps: Sequence[UndoableCommand] = ()) -> Future[Result]:
+        """Call a method of the guardian. The result is GONE if the guardian ends before it answers."""
+        future: Future[Result] = Future()
+        with self._lock:
+            if self.gone:
+                future.set_result(GONE)
+            else:
+                request = Request(next(self._numbers), verb, tuple(steps))
+                self._open[request.number] = future
+                self._send(request)
+        return future
+
+    def close(self) -> None:
+        """Send no more requests. The guardian restores the cluster unless it was asked to, and ends."""
+        assert self._process.stdin is not None
+        with self._lock, suppress(OSError):
+            busy = bool(self._open)
+            self._process.stdin.close()
+        if not busy:
+            self._reader.join()
+
+    def _send(self, value: object) -> None:
+        assert self._process.stdin is not None
+        with suppress(OSError, ValueError):  # it has ended, which the reader notices
+            self._process.stdin.write(msgspec.json.encode(value) + b"\n")
+            self._process.stdin.flush()
+
+    def _read(self) -> None:
+        assert self._process.stdout is not None
+        with self._process.stdout as lines, suppress(msgspec.DecodeError):
+            for line in lines:
+                number, result = msgspec.json.decode(line, type=tuple[int, Result])
+                self._open.pop(number).set_result(result)
+        self._process.wait()
+        with self._lock:
+            self.gone = True
+            for future in self._open.values():
+                future.set_result(GONE)

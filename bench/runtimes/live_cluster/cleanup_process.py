@@ -1,0 +1,279 @@
+"""The guardian runs every command of a run, and restores the cluster when the bench ends, however that happens.
+
+    python -m splitbrain.bench.runtimes.live_cluster.cleanup_process ID
+
+It reads JSON Lines from the bench: first the passwords, then requests. The end of its input means that the bench is
+gone. `splitbrain clean` uses the same class for a run whose guardian was killed too.
+"""
+
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from ipaddress import ip_address
+from itertools import cycle
+from math import inf
+from typing import IO, Final, Literal, TypeAlias
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.database import Site
+from splitbrain.systems.running.clients import client_of, sites_of
+from splitbrain.systems.running.engine import shown
+
+from .containers.differences import Difference
+from .containers.locator import Locator
+from .containers.snapshot import Inspector
+from .contexts import pinned
+from .observers import reason_of
+from .shell import Result, execute
+from .undo_log import UndoableCommand, UndoLog
+
+COMMAND: Final = 120.0
+"""Seconds that a command of a cluster file may take."""
+GRACE: Final = 2.0
+"""Seconds that a command which begins a fault may go on after the run has ended, before it is stopped and undone."""
+RETURN: Final = 20.0
+"""Seconds that servers have to come back after the last undo, and then to remove the run's data."""
+ANSWER: Final = 5.0
+SETTLE: Final = 1.0
+"""Seconds for the requests that waited behind a fault to be carried out, before the run's data is removed."""
+
+Verb: TypeAlias = Literal["begin", "undo", "settle", "fetch", "restore"]
+
+
+class Request(msgspec.Struct, frozen=True):
+    """A call of the guardian's method `verb`. The answer is the pair of `number` and the result."""
+
+    number: int
+    verb: Verb
+    steps: tuple[UndoableCommand, ...]
+
+
+class Guardian:
+    """Begins and undoes the steps of a run. Steps of different nodes run at the same time, those of one in turn."""
+
+    def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
+        self._ledger = ledger
+        self._run = run = ledger.run()
+        self._cluster = msgspec.structs.replace(run.cluster, settings={**run.cluster.settings, **secrets})
+        self._missing = [name for name in run.secrets if name not in secrets]
+        variables = {**os.environ, **run.environment}
+        self._environment = {name: value for name, value in variables.items() if value is not None}
+        self._turns = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
+        self._inspector = Inspector(self._cluster, self._environment)
+        self._undone: set[UndoableCommand] = set()
+        self._ended = inf
+
+    @property
+    def ended(self) -> bool:
+        """Whether `restore` was called. No fault begins after that."""
+        return self._ended < inf
+
+    def begin(self, steps: Sequence[UndoableCommand]) -> Result:
+        """Write down each step's undo, then run its command."""
+        return self._each(self._begin, steps)
+
+    def undo(self, steps: Sequence[UndoableCommand]) -> Result:
+        """Run the undo of the steps that are in force. A command that failed may have had its effect, so it counts."""
+        if steps and (problem := self._inspector.other_engine()):
+            return Result((self._cluster.masked(problem),))
+        # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
+        in_turn = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
+        batches = [[step for step in steps[::-1] if step not in in_turn], *([step] for step in in_turn)]
+        return _joined([self._each(self._undo, batch) for batch in batches])
+
+    def settle(self, steps: Sequence[UndoableCommand]) -> Result:
+        """Note that the nodes of these steps answer again.
+
+        If an undo has failed, its container must run too: the command may have hit one that clients do not see.
+        """
+        for step in steps:
+            if step in self._undone or not self._inspector.may_be_stopped(step.node):
+                self._ledger.settle(step)
+        return Result()
+
+    def fetch(self, steps: Sequence[UndoableCommand]) -> Result:
+        """Run commands that change nothing."""
+        return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
+
+    def restore(self, _: Sequence[UndoableCommand] = ()) -> Result:
+        """Undo all faults, remove the run's data, and compare the containers with those at the start.
+
+        After a problem the ledger stays for another try. After a difference it stays until the user has been told.
+        """
+        self._ended = time.monotonic()
+        disturbed = any(turn.locked() for turn in self._turns.values()) or bool(self._ledger.steps())
+        for turn in self._turns.values():
+            with turn:  # wait for the commands that are running
+                pass
+        if not self._ledger.directory.exists():
+            return Result()
+        if self._retried(self._require_no_command):
+            return Result(("a fault command is still running and cannot be undone until it finishes",))
+        if problem := self._inspector.other_engine():
+            return Result((self._cluster.masked(problem),))
+        failures = self.undo(self._ledger.steps()).problems
+        if self._missing:
+            self.settle(list(self._undone))
+            variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
+            return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
+        problems: list[str] = []
+        differences: tuple[Difference, ...] = ()
+        try:
+            with closing(Locator(self._cluster, self._environment)) as locator:
+                problems += self._remove_data(locator.located(), disturbed)
+            differences = self._inspector.differences(self._run.before, self._patience)
+        except UsageError as error:
+            problems.append(str(error))
+        problems += [each.text for each in differences if each.is_fault]
+        if left := ", ".join(step.name for step in self._ledger.steps()):
+            problems = [f"not undone: {left}", *failures, *problems]
+        elif not problems and not differences:
+            self._ledger.remove()
+        return Result(tuple(map(self._cluster.masked, problems)), differences=differences)
+
+    @property
+    def _patience(self) -> float:
+        return min(RETURN, self._cluster.recovery_time / 1e9)
+
+    def _require_no_command(self) -> None:
+        """A command of a guardian that was killed goes on, and its fault could begin after the undo."""
+        with self._ledger.locked("commands", wait=False):
+            pass
+
+    def _address(self, step: UndoableCommand) -> int:
+        """The first address that the container of the step's node had at the start, as a number; 0 if none is known."""
+        state = self._run.before.states.get(step.node)
+        with suppress(ValueError):
+            return int(ip_address(state.addresses[0])) if state and state.addresses else 0
+        return 0
+
+    def _each(self, act: Callable[[UndoableCommand], Result], steps: Sequence[UndoableCommand]) -> Result:
+        def at(node: str) -> list[Result]:
+            with self._turns[node]:
+                return [act(step) for step in steps if step.node == node]
+
+        with ThreadPoolExecutor(len(self._turns)) as pool:
+            results = [each for some in pool.map(at, dict.fromkeys(step.node for step in steps)) for each in some]
+        return _joined(results)
+
+    def _begin(self, step: UndoableCommand) -> Result:
+        def too_long(seconds: float) -> bool:
+            # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
+            return bool((step.node and seconds > COMMAND) or (step.undo and time.monotonic() > self._ended + GRACE))
+
+        if self.ended:
+            return Result()
+        if step.undo:
+            self._ledger.add(step)
+        with self._ledger.lock_of_commands() as lock:
+            return self._execute(step, step.command, too_long, lock if step.node else None)
+
+    def _undo(self, step: UndoableCommand) -> Result:
+        if (self.ended and step in self._undone) or step not in self._ledger.steps():
+            return Result()
+        if any(f"{{{name}" in word for name in self._missing for word in step.undo):
+            return Result((f"{shown(step.undo)} needs the password",))
+        result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND)
+        if not result.problems:
+            self._undone.add(step)
+            if not step.silences:
+                self._ledger.settle(step)
+        return result
+
+    def _execute(
+        self,
+        step: UndoableCommand,
+        command: Sequence[str],
+        too_long: Callable[[float], bool],
+        lock: IO[str] | None = None,
+    ) -> Result:
+        words = [self._cluster.unmasked(word) for word in command]
+        environment = pinned(self._environment, self._run.contexts, self._ledger.directory)
+        failure, output = execute(words, step.directory, environment, too_long, lock)
+        output = self._cluster.masked(output)
+        message = " ".join(output[-400:].split())
+        return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
+
+    def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
+        """A server that is away may still carry out a write when it returns, so that counts as a problem."""
+        client = client_of(cluster)
+        sites = sites_of(cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
+
+        def wait_for(site: Site) -> str:
+            def look() -> None:
+                with closing(client.watch(site)) as statuses:
+                    status = next(statuses)
+                self.settle([step for step in self._ledger.steps() if step.silences and step.node == site.name])
+                if status.trouble:
+                    raise ConnectionError(f"it {status.trouble}")
+
+            error = self._retried(look)
+            return error and f"{site.name} has not recovered: {error}"
+
+        with ThreadPoolExecutor(len(sites)) as pool:
+            away = list(pool.map(wait_for, sites))
+        time.sleep(SETTLE * disturbed)
+        back = [site for site, problem in zip(sites, away, strict=True) if not problem]
+        turns = cycle(back)
+        error = self._retried(lambda: client.remove(next(turns))) if back else "no server has recovered"
+        data = client.data.format(prefix=self._run.prefix)
+        return tuple(filter(None, (*away, error and f"the run's data ({data}) could not be removed: {error}")))
+
+    def _retried(self, act: Callable[[], None]) -> str:
+        """Try until it succeeds or the time is up. Returns the last error, or ""."""
+        end = time.monotonic() + self._patience
+        while True:
+            try:
+                act()
+                return ""
+            except Exception as error:  # the client may be the user's
+                if time.monotonic() > end:
+                    return reason_of(error)
+            time.sleep(0.2)
+
+
+def _joined(results: Sequence[Result]) -> Result:
+    problems = tuple(problem for result in results for problem in result.problems)
+    return Result(problems, "".join(result.output for result in results))
+
+
+def main() -> None:
+    """Serve the bench until it is gone."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda number, frame: None)  # not SIG_IGN, which commands would inherit
+    answers, writing = os.fdopen(os.dup(1), "wb"), threading.Lock()
+    os.dup2(2, 1)  # the user's client may print
+
+    def serve(request: Request) -> None:
+        try:
+            result = getattr(guardian, request.verb)(request.steps)
+        except Exception as error:
+            result = Result((f"the cleanup process could not {request.verb}: {error}",))
+        with writing, suppress(OSError):  # the bench is gone
+            answers.write(msgspec.json.encode((request.number, result)) + b"\n")
+            answers.flush()
+
+    ledger = UndoLog(sys.argv[1])
+    with ledger.locked("guardian"):
+        guardian = Guardian(ledger, msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, str]))
+        with ThreadPoolExecutor(64) as pool:
+            restoring = False
+            with suppress(msgspec.DecodeError):  # the bench was killed in the middle of a line
+                for line in sys.stdin.buffer:
+                    request = msgspec.json.decode(line, type=Request)
+                    restoring |= request.verb == "restore"
+                    pool.submit(serve, request)
+            if not restoring:
+                guardian.restore()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,162 @@
+"""The steps that cut and delay the links between containers. They act in the network namespace of each server.
+
+Root enters a namespace by `nsenter`. Everybody else starts a helper container there, which stays until the run ends.
+"""
+
+import shlex
+import sys
+import threading
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Unit
+from splitbrain.support.units import SECOND
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.engine import SHELL, Container, Engine
+
+from ..cleanup_client import GuardianLine
+from ..undo_log import UndoableCommand
+from . import delay_line
+from .helper_image import PYTHON, helper_image, system_program
+from .namespaces import beside, namespace, nsenter
+from .rules import dropping, outnumbered, removal
+
+IDLE: Final = "import signal; signal.pause()"
+
+
+class Links:
+    """The links of a cluster in containers, for the run with this name. Methods raise UsageError."""
+
+    def __init__(self, cluster: RunningCluster, run: str, guardian: GuardianLine) -> None:
+        assert cluster.containers is not None
+        self._containers, self._run, self._guardian = cluster.containers, run, guardian
+        self._engine = Engine(cluster.containers.engine)
+        self._image = ""
+        self._helpers: set[str] = set()
+        self._lock = threading.Lock()
+
+    def require(self, families: Sequence[Family]) -> None:
+        """Try out in every server's namespace what these faults need, without touching a packet."""
+        servers = {node: each for node, each in self._running().items() if node in self._containers.servers}
+        try:
+            self._start_helpers(servers)
+            steps = [self._rules(node, each, self._run, dropping(self._run, ())) for node, each in servers.items()]
+            if "packets.delay" in families:
+                steps += [self._delay(node, each, self._run, ("0", "0", "192.0.2.0")) for node, each in servers.items()]
+            self._do(steps)
+            self._guardian.ask("undo", steps).result()
+        except UsageError as error:
+            raise UsageError(
+                f"{' and '.join(families)} cannot be injected (choose others with --faults): {error}"
+            ) from None
+
+    def steps(self, unit: Unit) -> list[UndoableCommand]:
+        """The steps of a partition or a delay. One command cuts all links of a node.
+
+        A server that is outnumbered also loses the containers beside the cluster, such as the etcd of Patroni. Proxies
+        still reach it, as clients do.
+        """
+        running, fault = self._running(), unit.fault
+        table, is_cut = f"{self._run}_{fault.unit}", fault.family == "partition"
+        alone = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
+        others = [name for name, member in self._containers.others.items() if not member.ports]
+        hit = {node: running[node] for _, node in unit.grudge if node in running}
+        self._start_helpers(hit)
+
+        def addresses(names: Iterable[str]) -> list[str]:
+            return [address for name in names if name in running for address in running[name].addresses]
+
+        def of_node(node: str, container: Container) -> Iterator[UndoableCommand]:
+            lost = addresses(others) if node in alone else []
+            sources = addresses(source for source, goal in unit.grudge if goal == node) + lost
+            if sources and not is_cut:
+                yield self._delay(
+                    node, container, table, (f"{fault.delay / SECOND}", f"{fault.jitter / SECOND}", *sources)
+                )
+            if sources:
+                yield self._rules(node, container, table, dropping(table, sources, lost, delayed=not is_cut))
+
+        return [step for node, container in hit.items() for step in of_node(node, container)]
+
+    def _running(self) -> dict[str, Container]:
+        members = self._containers.servers | self._containers.others
+        found = {each.name: each for each in self._engine.inspect(member.name for member in members.values())}
+        return {
+            name: found[each.name] for name, each in members.items() if each.name in found and found[each.name].runs
+        }
+
+    def _rules(self, node: str, container: Container, table: str, rules: str) -> UndoableCommand:
+        if enter := nsenter(container):
+            nft = (*enter, system_program("nft"))
+            undo = self._unless_gone(container, (*nft, removal(table)))
+        else:  # rules outlive a helper that somebody has removed
+            nft = self._docker("exec", self._helper(container), "nft")
+            anew = self._docker("run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table))
+            runs = self._docker("ps", "--quiet", f"--filter=id={container.id}")
+            undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(runs, anew)}; }}"
+        return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
+
+    def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> UndoableCommand:
+        if enter := nsenter(container):
+            program = (*enter, sys.executable, *PYTHON, delay_line.__file__, table)
+            undo = self._unless_gone(container, program)
+        else:  # the process ends with its helper at the latest
+            program = self._docker("exec", self._helper(container), "python3", *PYTHON, "/delay_line.py", table)
+            undo = f"{shlex.join(program)} || true"
+        return _step(f"delay {table}", node, shlex.join((*program, *arguments)), undo)
+
+    def _start_helpers(self, servers: dict[str, Container]) -> None:
+        with self._lock:
+            new = {
+                node: each
+                for node, each in servers.items()
+                if not nsenter(each) and self._helper(each) not in self._helpers
+            }
+            if new:
+                self._image = self._image or helper_image(self._engine, with_nft=True)
+                self._do([self._helper_step(node, each) for node, each in new.items()])
+                self._helpers.update(map(self._helper, new.values()))
+
+    def _helper_step(self, node: str, container: Container) -> UndoableCommand:
+        name = self._helper(container)
+        program = ("--entrypoint=python3", self._image, *PYTHON, "-c", IDLE)
+        start = self._docker("run", "--detach", f"--name={name}", *beside(container), *program)
+        copy = self._docker("cp", delay_line.__file__, f"{name}:/")
+        listed = self._docker("ps", "--all", "--quiet", f"--filter=name={name}")
+        undo = _if_listed(listed, self._docker("rm", "--force", name))
+        return _step("helper", node, f"{shlex.join(start)} && {shlex.join(copy)}", undo)
+
+    def _helper(self, container: Container) -> str:
+        """The name of its helper. After each start a container has a new namespace, and needs a new helper."""
+        return f"{self._run}_{container.id}_{container.described['State']['Pid']}"
+
+    def _unless_gone(self, container: Container, command: Sequence[str]) -> str:
+        """Run the command, unless the container's namespace has ended.
+
+        A namespace that cannot be seen may still exist, so the engine must confirm that the process has ended.
+        """
+        runs = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
+        pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
+        old = container.described["State"]["Pid"]
+        has_ended = f'id=$({runs}) && {{ [ -z "$id" ] || {{ pid=$({pid}) && [ "$pid" != {old} ]; }}; }}'
+        return f"if [ -e {shlex.quote(namespace(container))} ]; then {shlex.join(command)}; else {has_ended}; fi"
+
+    def _docker(self, *words: str) -> tuple[str, ...]:
+        return (*self._engine.command, *words)
+
+    def _do(self, steps: Sequence[UndoableCommand]) -> None:
+        if problems := self._guardian.ask("begin", steps).result().problems:
+            raise UsageError(problems[0])
+
+
+def _step(name: str, node: str, command: str, undo: str) -> UndoableCommand:
+    return UndoableCommand(
+        name=f"{name} at {node}", node=node, command=(*SHELL, command), undo=(*SHELL, undo), directory="/"
+    )
+
+
+def _if_listed(listing: Sequence[str], command: Sequence[str]) -> str:
+    """Run the command if the listing has a container. It fails if the listing does."""
+    return f'id=$({shlex.join(listing)}) && {{ [ -z "$id" ] || {shlex.join(command)}; }}'

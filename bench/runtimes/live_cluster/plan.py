@@ -1,0 +1,145 @@
+"""The faults for a running cluster: one at a time, each after the cluster has recovered from the one before."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.partitions import SHAPES
+from splitbrain.nemesis.planning.outages import bound
+from splitbrain.nemesis.sampling import weighted
+from splitbrain.nemesis.selection import NONE, SWARM
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.running.recipes import UNDO, names_link
+from splitbrain.systems.system import FaultModel
+
+from ...definition.test import Test
+
+VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut", "packets.delay": "delay"}
+"""The command that begins each family of faults."""
+BUILT_IN: Final = ("cut", "delay")
+"""Between containers these need no command."""
+DELAY: Final = (150 * MILLISECOND, 300 * MILLISECOND)
+AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
+PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
+DISPOSABLE: Final = "if you can afford to lose this cluster, pass --disposable"
+FIRST: Final = 3 * SECOND
+"""The time before the first fault, in which the cluster shows its usual behaviour."""
+
+
+def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
+    """The families of the test's faults. Raises UsageError for faults that the cluster has no commands for."""
+    if test.probe is not None or (test.faults == NONE and not test.schedule):
+        return []
+    able = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
+    if is_unchosen(test):
+        omitted = left_out(test, cluster)
+        able = [family for family in able if family not in ("packets.delay", *omitted)]
+        if not able and omitted:
+            raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
+        if not able:
+            raise UsageError(
+                f"{test.system} has no fault commands: use a cluster file with a recipe, `splitbrain probe` with your "
+                "own command, or --faults none"
+            )
+        return able
+    asked = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
+    if others := sorted(asked - VERBS.keys()):
+        raise UsageError(f"faults: a running cluster does not support {others[0]!r}: choose from {', '.join(VERBS)}")
+    for family, verb in VERBS.items():
+        if family in asked and verb in cluster.refusals:
+            raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
+        if family in asked and family not in able and verb not in UNDO:
+            raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
+        if family in asked and family not in able:
+            raise UsageError(
+                f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md"
+            )
+    if "kill" in asked and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
+        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
+    for fault in test.schedule:
+        _require_possible(fault, cluster)
+    return [family for family in able if family in asked]
+
+
+def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
+    """The families that the default faults lack in this cluster, with the reasons. Kills must be known to be safe."""
+    if not is_unchosen(test):
+        return {}
+    reasons = dict(cluster.refusals)
+    if (risk := cluster.kill_risk) and "kill" in cluster.commands and not test.disposable:
+        advice = DISPOSABLE if risk.is_certain else "to kill anyway, list kill in --faults"
+        reasons.setdefault("kill", f"{risk.reason} ({advice})")
+    return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
+
+
+def is_unchosen(test: Test) -> bool:
+    """Whether the test leaves the choice of its faults to the cluster's description."""
+    return test.faults == SWARM and not test.schedule and test.probe is None
+
+
+def is_built_in(family: Family, cluster: RunningCluster) -> bool:
+    """Whether the family's faults are made in the networks of containers, without a command of the user."""
+    return VERBS[family] not in cluster.commands
+
+
+def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault, ...]:
+    """More faults than fit into the run. The families take turns, and each is aimed at the leader first.
+
+    This first fault of each family is an outage, which goes on for its drawn length after the failover.
+    """
+    if test.probe is not None:
+        return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)
+    families, random = families_of(test, cluster), stream(test.seed, "nemesis", "plan")
+    faults = []
+    for unit in range(len(families) + test.time // SECOND // 2 if families else 0):
+        family, first = families[unit % len(families)], unit < len(families)
+        later = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
+        varied = not first and len(cluster.nodes) > 2 and _cuts_links(cluster)
+        shape = weighted(PARTITIONS, random) if varied else "isolate"
+        lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
+        delay = int(random.uniform(*DELAY)) if family == "packets.delay" else 0
+        outage = first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
+        faults.append(
+            Fault(
+                unit=unit,
+                family=family,
+                at=later if unit else min(FIRST, test.time // 4),
+                lasts=max(lasts, bound(model)) if outage else lasts,
+                outage=outage,
+                linger=lasts if outage else 0,
+                on="primaries" if first else weighted(AIMS, random),
+                shape=shape if family == "partition" else "servers" if delay else "",
+                delay=delay,
+                jitter=delay // 10,
+            )
+        )
+    return tuple(faults)
+
+
+def _has(cluster: RunningCluster, verb: str) -> bool:
+    return verb in cluster.commands or (verb in BUILT_IN and cluster.containers is not None)
+
+
+def _cuts_links(cluster: RunningCluster) -> bool:
+    """Whether a partition may cut single links, and not only all links of a node."""
+    return names_link(cluster.commands["cut"]) if "cut" in cluster.commands else cluster.containers is not None
+
+
+def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
+    if fault.until is not None or (isinstance(fault.at, Trigger) and fault.at.moment not in ("start", "stop")):
+        raise UsageError(
+            f"fault {fault.unit}: in a running cluster `at` must be a time, or the start or stop of another fault, "
+            "and `until` is not supported"
+        )
+    if fault.family == "packets.delay" and (fault.shape not in ("", "servers") or fault.rate not in (0, 1)):
+        raise UsageError(f"fault {fault.unit}: all packets between servers are delayed: remove `shape` and `rate`")
+    if fault.family == "partition":
+        shapes = [name for name, shape in SHAPES.items() if not shape.clients] if _cuts_links(cluster) else ["isolate"]
+        if fault.shape not in shapes:
+            raise UsageError(
+                f"fault {fault.unit}: the cut command does not support {fault.shape}: use {', '.join(shapes)}"
+            )

@@ -1,0 +1,169 @@
+"""Looks at all servers of a running cluster before anything is written, and reports every problem at once."""
+
+import time
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from ssl import SSLCertVerificationError
+from typing import Final, TypeVar
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import Address, Risk, RunningCluster, address_of
+from splitbrain.systems.database import NoPrimary, Refused, Site, Unknown, dial
+from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
+from splitbrain.systems.running.clients import sites_of
+from splitbrain.systems.running.kill_risks import worst
+
+from .observers import reason_of
+from .undo_log import abandoned
+
+T = TypeVar("T")
+R = TypeVar("R")
+PATIENCE: Final = 5.0
+"""Seconds that a server has for its first answer, since it may have been started a moment ago."""
+LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The cluster with the servers that only sentinels named, the first status of each server, and warnings."""
+
+    cluster: RunningCluster
+    statuses: dict[str, Status]
+    warnings: tuple[str, ...]
+
+
+def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
+    """Raises UsageError with the given problems and those of the servers, if there are any."""
+    leftovers, cluster = _leftovers(cluster), _without_unused_password(cluster, client, prefix)
+    statuses = _statuses(cluster, client, prefix, problems, leftovers)
+    # Containers announce the addresses that they have in their own network, which here may belong to anybody.
+    sites = (
+        () if _is_found(cluster) and not client.needs_announced(statuses) else sites_of(cluster, prefix, PATIENCE, {})
+    )
+    found = _at_once(lambda site: _announced(client, site), sites)
+    others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
+    errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
+    warnings = [*cluster.notes, *leftovers]
+    warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
+    if unreachable := ", ".join(f"{address} ({error})" for address, error in errors.items() if error):
+        warnings.append(f"the cluster advertises addresses that cannot be reached from here: {unreachable}")
+    if client.needs_announced(statuses):
+        nodes = {str(address): address for address, error in errors.items() if not error}
+        cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | nodes)
+        statuses = _statuses(cluster, client, prefix, (), leftovers)
+        if unreachable and all(status.role != LEADER for status in statuses.values()):
+            raise UsageError(f"{warnings[-1]}: list these servers as nodes, with reachable addresses")
+    leaders = [name for name, status in statuses.items() if status.role == LEADER]
+    if len(leaders) > 1:
+        advice = (
+            "name one cluster's servers in x-splitbrain: {services: [...]}"
+            if _is_found(cluster)
+            else "list the nodes of one cluster only"
+        )
+        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: {advice}")
+    return Survey(cluster, statuses, tuple(warnings))
+
+
+def kill_risk(cluster: RunningCluster, client: ClusterClient) -> Risk | None:
+    """The worst risk of a kill, by the cluster's description and by the answers of its servers."""
+
+    def ask(site: Site) -> Risk | None:
+        with suppress(OSError, Refused, Unknown):  # the user may lack the permission to ask
+            return (risk := client.kill_risk(site)) and Risk(f"{site.name} {risk.reason}", risk.is_certain)
+        return None
+
+    return worst((cluster.kill_risk, *_at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))))
+
+
+def explained(cluster: RunningCluster, error: Exception) -> str:
+    """The reason of an error at the start, with a hint at its usual cause."""
+    reason = cluster.masked(reason_of(error))
+    if _is_login(error) and not cluster.secrets:
+        return f"{reason} (no password was provided: set SPLITBRAIN_PASSWORD)"
+    if isinstance(error, NoPrimary):
+        return "no server accepts writes: add the address of the primary"
+    if isinstance(error, ConnectionResetError | TimeoutError):
+        return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason
+    return reason
+
+
+def _statuses(
+    cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
+) -> dict[str, Status]:
+    def look(site: Site) -> Status | str:
+        end = time.monotonic() + PATIENCE
+        while True:
+            try:
+                with closing(client.watch(site)) as statuses:
+                    status = next(statuses)
+                if not status.trouble or time.monotonic() > end:
+                    return status
+            except Exception as error:  # another kind of server can cause any error
+                if _is_login(error) or isinstance(error, SSLCertVerificationError) or time.monotonic() > end:
+                    return explained(cluster, error)
+            time.sleep(0.5)
+
+    found = dict(zip(cluster.nodes, _at_once(look, sites_of(cluster, prefix, PATIENCE, {})), strict=True))
+    by_reason: dict[str, list[str]] = {}
+    for name, status in found.items():
+        if isinstance(status, str):
+            address = str(cluster.nodes[name])
+            by_reason.setdefault(status, []).append(name if name == address else f"{name} at {address}")
+    problems = [*problems, *(f"{', '.join(names)}: {reason}" for reason, names in by_reason.items())]
+    if problems:
+        raise UsageError(f"the cluster cannot be tested: {'; '.join((*problems, *hints))}")
+    return {name: status for name, status in found.items() if isinstance(status, Status)}
+
+
+def _is_found(cluster: RunningCluster) -> bool:
+    """Whether the engine has named the servers, and not a file."""
+    return cluster.containers is not None and any(each.ports for each in cluster.containers.servers.values())
+
+
+def _without_unused_password(cluster: RunningCluster, client: ClusterClient, prefix: str) -> RunningCluster:
+    """A container may have a variable with a password that its server ignores, as Redis does with REDIS_PASSWORD."""
+    if _is_found(cluster) and "password" in cluster.settings:
+        try:
+            with closing(client.watch(sites_of(cluster, prefix, PATIENCE, {})[0])) as statuses:
+                next(statuses)
+        except Exception as error:  # other errors are reported with those of all servers
+            if "without any password configured" in str(error):
+                settings = {name: value for name, value in cluster.settings.items() if name != "password"}
+                return msgspec.structs.replace(cluster, settings=settings)
+    return cluster
+
+
+def _is_login(error: Exception) -> bool:
+    return any(word in str(error).lower() for word in LOGIN_WORDS)
+
+
+def _announced(client: ClusterClient, site: Site) -> list[Address]:
+    with suppress(OSError, Refused, Unknown, UsageError):  # the user may lack the permission to ask
+        return [address_of(text, client.port) for text in client.announced(site) if not text.startswith("0.0.0.0:")]
+    return []
+
+
+def _unreachable(address: Address) -> str:
+    try:
+        dial(address.host, address.port, PATIENCE / 2).close()
+    except OSError as error:
+        return reason_of(error)
+    return ""
+
+
+def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
+    for ledger in abandoned():
+        with suppress(OSError, msgspec.DecodeError):
+            if ledger.run().cluster.servers & cluster.servers:
+                left = "faults" if ledger.steps() else "data"
+                return (f"an earlier run left {left} in this cluster: run `splitbrain clean`",)
+    return ()
+
+
+def _at_once(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+    with ThreadPoolExecutor(32) as pool:
+        return list(pool.map(function, items))

@@ -1,0 +1,365 @@
+"""A cluster that already runs, as the runner drives it (bench/runtimes/actions.py)."""
+
+import secrets
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+import msgspec
+
+from splitbrain.errors import UsageError, WorldError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome
+from splitbrain.nemesis.fault import Unit
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.model.caveat import Caveat
+from splitbrain.reports.model.record import Finding, Grade
+from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.units import SECOND
+from splitbrain.systems.cluster import Address
+from splitbrain.systems.database import Site
+from splitbrain.systems.external.cluster_client import LEADER
+from splitbrain.systems.running.clients import client_of, sites_of
+from splitbrain.systems.running.names import secrets_of
+from splitbrain.systems.system import System
+
+from ...definition.test import Test
+from ..actions import Action, Completed, Discard, Heal, Healed, HostLost, Invoke, RuntimeEvent, Undone
+from ..base import BaseRuntime
+from ..nodes.clock import MonotonicClock
+from ..processes.clients.client import Client
+from ..processes.clients.launcher import launcher_of
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.worker import Adapter, WorkerLocation
+from ..processes.facts import settings_and_limits
+from ..processes.recorder import Recorder
+from ..runtime import RuntimeRecord
+from .cleanup_client import GONE, GuardianLine
+from .cleanup_process import Guardian
+from .containers.links import Links
+from .containers.locator import Locator
+from .containers.proxies import proxies_of
+from .containers.snapshot import Inspector
+from .containers.summary import summary
+from .injector import CommandInjector, Surroundings
+from .observers import LOOK, Observers, reason_of
+from .plan import VERBS, families_of, is_built_in, left_out
+from .preflight import explained, kill_risk, survey
+from .steps import fault_steps, log_step, missing_programs
+from .undo_log import UndoableCommand, UndoLog
+
+PATIENCE: Final = 30.0
+"""Seconds that the cluster has to create or compare the run's data."""
+RECONNECT: Final = 2 * SECOND
+"""During a fault, half of the clients connect anew this often. New connections find a new primary, and the old ones
+show what the former primary still answers."""
+LOCATE: Final = 1.0
+"""Seconds between two searches for a container that is silent. It may have been started again with another address."""
+UNRESTORED: Final = "a fault is still active in the cluster: run `splitbrain clean`"
+
+
+class RunningWorld(BaseRuntime[CommandInjector]):
+    """Clients c0, c1, … on this machine, and servers that are only reached through their ports and through commands.
+
+    Fetched logs are written to the directory `logs`. To be used in a `with` statement, at whose end the faults are
+    undone and the run's data is removed. Raises UsageError if the cluster cannot be tested.
+    """
+
+    restart = 0
+    _observers: Observers
+    _contacts: list[str]
+    """The servers or proxies to which clients connect first."""
+
+    def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
+        assert system.cluster is not None
+        self._test, self._system, self._cluster, self._logs = test, system, system.cluster, logs
+        self._client = client_of(self._cluster)
+        self._ledger = UndoLog(f"splitbrain_{secrets.token_hex(6)}")
+        self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
+        self._data = self._client.data.format(prefix=self._prefix)
+        self._say = say
+        self._families = families_of(test, self._cluster)
+        self._options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
+        self._clock = MonotonicClock(time.monotonic_ns())
+        self._recorder = Recorder(self._clock)
+        self._locating, self._closed = threading.Lock(), threading.Event()
+        self._open: dict[int, tuple[int, Invocation]] = {}
+        self._keys: set[str] = set()
+        self._healing = self._removed = self._has_faults = False
+        self._reconnected = self._ended = 0
+        self._uncompared: tuple[Grade, str] | None = None
+
+    def __enter__(self) -> "RunningWorld":
+        with ExitStack() as stack:
+            self._locator = stack.enter_context(closing(Locator(self._cluster)))
+            self._look_around()
+            self._inbox: Mailbox[RuntimeEvent | BaseException] = stack.enter_context(closing(Mailbox()))
+            self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
+            built_in = [family for family in self._families if is_built_in(family, self._cluster)]
+            before = Inspector(self._cluster).snapshot(may_use_helpers=bool(built_in))
+            if "pause" in self._families and (checked := [n for n in self._cluster.nodes if before.health(n)]):
+                self._say(f"note: a pause marks {', '.join(checked)} as unhealthy until the next health check")
+            stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix, before))
+            self._guardian = GuardianLine(self._ledger, self._survey.cluster.secrets)
+            stack.callback(self._guardian.close)
+            if self._guardian.ask("settle").result() is GONE:
+                self._ledger.remove()
+                raise WorldError("the cleanup process, which undoes faults, could not be started")
+            first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
+            self._set_up(replace(first, timeout=PATIENCE))
+            if built_in:
+                self._links = Links(self._cluster, self._ledger.name, self._guardian)
+                self._links.require(built_in)
+            self._clock.origin = time.monotonic_ns()
+            self._observers.start(self._client, self._sites)
+            self._clients: Sequence[Client] = [*map(self._new_client, range(self._test.clients))]
+            if self._cluster.containers:
+                threading.Thread(target=self._follow, daemon=True).start()
+            parts = Surroundings(
+                self._cluster,
+                self._guardian,
+                self._observers,
+                lambda: self.now,
+                self._inbox.put,
+                self._steps,
+                self._locate,
+            )
+            self._injector = CommandInjector(self._test, self._system.fault_model, parts)
+            self._stack = stack.pop_all()
+        return self
+
+    @INTERRUPTS.held()
+    def __exit__(self, *error: object) -> None:
+        self._ended = self.now
+        with self._stack:
+            with self._locating:
+                self._closed.set()
+            self._injector.close()
+            self._observers.close()
+            for client in self._clients:
+                client.close()
+            self._launcher.close()  # no client writes while the run's data is removed
+            if self._injector.output is None and self._test.probe and not self._test.probe.undo:
+                self._notes.append(
+                    "the command has no --undo, so it will run to completion before the run's data is removed"
+                )
+            else:
+                self._restore()
+                self._fetch_logs()
+
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
+    def perform(self, action: Action) -> None:
+        match action:
+            case Invoke(thread, op):
+                if op.key is not None and str(op.key) not in self._keys:
+                    self._keys.add(str(op.key))
+                    self._ledger.add_key(str(op.key))
+                self._open[op.operation] = thread, op
+            case Discard(thread):
+                for operation in [number for number, (its, _) in self._open.items() if its == thread]:
+                    self._observe(operation, "info")
+            case Heal():
+                self._healing = True
+        super().perform(action)
+
+    def advance(self, until: int | None) -> list[RuntimeEvent]:
+        """Wait for the next report, to `until` at most (nanoseconds). Returns [] if there is none yet."""
+        if self._guardian.gone:
+            raise WorldError(GONE.problems[0])
+        if self._healing and self._injector.idle and not self._inbox:
+            self._healing = False
+            self._reconnect(first=0)
+            return [Healed()]
+        if self._injector.in_force and self.now - self._reconnected > RECONNECT:
+            self._reconnect(first=len(self._clients) // 2)
+        report = self._inbox.get(LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
+        if report is None:
+            return []
+        if isinstance(report, BaseException):
+            report.args = (self._cluster.masked(str(report)),)
+            raise report
+        if isinstance(report, HostLost):  # its clients would wait for it until the end of each phase
+            self._contacts = [name for name in self._contacts if name != report.server] or self._contacts
+        if isinstance(report, Undone | HostLost):
+            self._reconnect(first=0)
+        if isinstance(report, Completed):
+            self._observe(report.operation, report.outcome)
+            report = msgspec.structs.replace(report, error=report.error and self._cluster.masked(report.error))
+        return [report]
+
+    def record(self) -> RuntimeRecord:
+        against_kills = left_out(self._test, self._cluster).get("kill")
+        return RuntimeRecord(
+            effects=tuple(msgspec.structs.replace(effect) for effect in self.effects),
+            facts=self._facts(),
+            warnings=self._warnings(),
+            objection=self._objection(),
+            caveats=(Caveat("no-kill", f"no kill was tested: {against_kills}"),) if against_kills else (),
+            spans=self._recorder.spans,
+            servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
+        )
+
+    def _objection(self) -> tuple[Grade, str] | None:
+        objection = self._injector.objection or self._uncompared
+        if not self._has_faults:
+            return objection
+        return "unknown", f"{objection[1]}; {UNRESTORED}" if objection else UNRESTORED
+
+    def _facts(self) -> tuple[tuple[str, str], ...]:
+        facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
+        facts += [("containers", "; ".join(self._summary))] if self._summary else []
+        if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
+            facts.append(("password", f"not stored; set {variables} to run the test again"))
+        return (*facts, *settings_and_limits(self._system, self._test))
+
+    def _warnings(self) -> tuple[str, ...]:
+        injected = {effect.family for effect in self._injector.effects.values()}
+        left = " or ".join(family for family in self._families if family not in injected)
+        short = left and self._ended > self._test.time - SECOND
+        unreached = (f"the run was too short to inject {left}: increase --time",) if short else ()
+        return (*self._injector.notes, *self._injector.restarts, *unreached, *self._notes, *self._recorder.warnings)
+
+    def findings(self) -> tuple[Finding, ...]:
+        """Differences in the run's data between the servers, which are compared only if all have recovered."""
+        leaders = [name for name, role in self._observers.roles().items() if role == LEADER]
+        for name in leaders if len(leaders) > 1 else ():
+            if (role := self._survey.statuses[name].role) != LEADER:
+                self._notes.append(f"the cluster has changed: {name} was a {role}, and is now a second leader")
+        if self._observers.troubles(0):
+            return ()
+        try:
+            sentence = self._client.differences([replace(site, timeout=PATIENCE) for site in self._sites])
+        except Exception as error:  # the history is complete, and must still be judged
+            self._uncompared = "unknown", f"the servers' data could not be compared: {reason_of(error)}"
+            return ()
+        found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
+        return (found,) if sentence else ()
+
+    def _look_around(self) -> None:
+        """Ask all servers and proxies, and say what the run will touch. Nothing is changed yet."""
+        cluster = self._locator.located()
+        self._survey = survey(cluster, self._client, self._prefix, [*missing_programs(cluster, self._test)])
+        if "kill" in self._families and not self._test.disposable:
+            risk = kill_risk(self._survey.cluster, self._client)
+            self._cluster = msgspec.structs.replace(self._cluster, kill_risk=risk)
+            self._families = families_of(self._test, self._cluster)
+        self._proxies = proxies_of(self._survey.cluster, self._client, self._locator)
+        self._contacts = list(self._proxies or self._client.contacts(self._survey.statuses))
+        self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
+        self._addresses: dict[str, Address] = {}
+        self._move(self._locator.addresses(self._proxies))
+        self._summary = summary(cluster, self._survey.statuses, self._addresses, self._families)
+        self._notes = list(self._survey.warnings)
+        for family, verb in VERBS.items():
+            if family in self._families and verb in cluster.remarks:
+                self._notes.append(f"each {family} is {cluster.remarks[verb]}")
+        for family, why in left_out(self._test, self._cluster).items():
+            self._notes.append(f"{family} faults are disabled: {why}")
+        if "kill" in self._families and self._cluster.kill_risk and not self._test.disposable:
+            self._notes.append(f"a kill may not be safe: {self._cluster.kill_risk.reason}")
+        for line in (*(f"note: {line}" for line in self._summary), *(f"warning: {line}" for line in self._notes)):
+            self._say(line)
+
+    def _move(self, addresses: Mapping[str, Address]) -> None:
+        """Reach the servers and proxies at these addresses from now on."""
+
+        def sites(names: Iterable[str]) -> list[Site]:
+            cluster = msgspec.structs.replace(self._survey.cluster, nodes={name: known[name] for name in names})
+            return sites_of(cluster, self._prefix, self._test.timeout / SECOND, self._options)
+
+        known = {**self._survey.cluster.nodes, **addresses}
+        if known != self._addresses:
+            self._addresses, self._sites = known, sites(self._survey.cluster.nodes)
+            self._by_name = {site.name: site for site in (*self._sites, *(sites([name])[0] for name in self._proxies))}
+            self._observers.move(self._sites)
+
+    def _locate(self) -> None:
+        with self._locating, suppress(UsageError):  # the old addresses are the best guess if the engine is silent
+            if not self._closed.is_set():
+                self._move(self._locator.addresses(self._proxies))
+
+    def _follow(self) -> None:
+        since = 0
+        while not self._closed.wait(LOCATE):
+            if self._observers.was_silent(since) or (self._proxies and self._observers.symptoms(since)):
+                since = self.now
+                self._locate()
+
+    def _steps(self, unit: Unit) -> list[UndoableCommand]:
+        if is_built_in(unit.fault.family, self._cluster):
+            return self._links.steps(unit)
+        return fault_steps(msgspec.structs.replace(self._survey.cluster, nodes=self._addresses), unit)
+
+    def _set_up(self, site: Site) -> None:
+        try:
+            self._client.set_up(site)
+        except Exception as error:
+            if not isinstance(error, TimeoutError):  # after a timeout the data may yet appear, so the ledger stays
+                with suppress(Exception):  # it fails for the same reason if nothing was created
+                    self._client.remove(site)
+                self._ledger.remove()
+            reason = explained(self._cluster, error)
+            raise UsageError(f"the run's data ({self._data}) cannot be created: {reason}") from None
+
+    def _contact(self, client: int) -> Site:
+        """The server or proxy to which the client with this number connects first."""
+        contacts = self._contacts
+        return self._by_name[contacts[client % len(contacts)]]
+
+    def _new_client(self, number: int) -> Client:
+        contact = partial(self._contact, number)
+        return Client(f"c{number}", self._launcher, WorkerLocation(), contact, self._inbox, self._recorder)
+
+    def _observe(self, operation: int, outcome: Outcome) -> None:
+        if operation in self._open:
+            thread, op = self._open.pop(operation)
+            self._observers.completed(self._recorder.server_of(operation) or self._contact(thread).name, op, outcome)
+
+    def _reconnect(self, first: int) -> None:
+        self._reconnected = self.now
+        for client in self._clients[first:]:
+            client.reconnect()
+
+    def _restore(self) -> None:
+        result = self._guardian.ask("restore").result()
+        if result is GONE and self._ledger.directory.exists():
+            result = Guardian(self._ledger, self._survey.cluster.secrets).restore()
+        self._notes += [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
+        if result.problems:
+            self._notes.append(f"the cluster is not restored: {'; '.join(result.problems)}; run `splitbrain clean`")
+            is_disturbed = any(each.is_fault for each in result.differences)  # a probed command may be meant to last
+            self._has_faults = bool(self._ledger.steps()) or (is_disturbed and self._test.probe is None)
+            return
+        self._ledger.remove()
+        self._removed = self._client.removes
+        if not self._removed:
+            self._notes.append(
+                f"the run's {self._data} were not removed, because the client has no remove(site) method"
+            )
+
+    def _fetch_logs(self) -> None:
+        texts = {"command": self._injector.output}
+        if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.gone:
+            since = time.time() - self.now / SECOND
+            asked = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
+            results = {node: future.result() for node, future in asked.items()}
+            texts |= {node: result.output for node, result in results.items() if not result.problems}
+            self._notes += [f"logs are missing: {each.problems[0]}" for each in results.values() if each.problems][:1]
+        for name, text in texts.items():
+            if text and (path := self._log(name)):
+                try:
+                    path.write_text("".join(f"{printable(line)}\n" for line in text.splitlines()), encoding="utf-8")
+                except OSError as error:
+                    self._notes.append(f"{path} cannot be written: {error.strerror}")
+
+    def _log(self, name: str) -> Path | None:
+        return None if self._logs is None else self._logs / f"{quote(name, safe='')}.log"

@@ -1,0 +1,76 @@
+"""Fills in the commands of a cluster for the targets of a fault."""
+
+import os
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+
+from splitbrain.nemesis.fault import Unit
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.engine import SHELL
+from splitbrain.systems.running.recipes import CONTAINER, ENGINE, UNDO, filled, names_link
+
+from ...definition.probe import Probe
+from ...definition.test import Test
+from .plan import VERBS, families_of, is_built_in
+from .shell import missing_program
+from .undo_log import UndoableCommand
+
+
+def fault_steps(cluster: RunningCluster, unit: Unit) -> list[UndoableCommand]:
+    """A step for each node that the fault hits, or for each direction of each link that it cuts."""
+    verb = VERBS[unit.fault.family]
+    links = unit.grudge if names_link(cluster.commands[verb]) else [("", node) for node in unit.chosen]
+    steps = []
+    for source, node in links:
+        values: dict[str, object] = {}
+        if address := cluster.nodes.get(source):
+            values = {"from": source, "from_host": address.host, "from_port": address.port}
+        steps.append(
+            UndoableCommand(
+                name=f"{verb} {node}{source and f' from {source}'} (fault {unit.fault.unit})",
+                node=node,
+                command=_command(cluster, verb, node, values),
+                undo=_command(cluster, UNDO[verb], node, values),
+                directory=cluster.directory,
+                silences=verb != "cut",
+            )
+        )
+    return steps
+
+
+def probe_step(probe: Probe) -> UndoableCommand:
+    """The probed command, which runs in the user's directory."""
+    undo = (*SHELL, probe.undo) if probe.undo else ()
+    return UndoableCommand(name="probe", node="", command=probe.command, undo=undo, directory=os.getcwd())
+
+
+def log_step(cluster: RunningCluster, node: str, since: float) -> UndoableCommand:
+    """The command that prints a node's log from a time on (seconds since 1970)."""
+    times = {"since": f"{datetime.fromtimestamp(since, UTC):%Y-%m-%dT%H:%M:%SZ}", "since_epoch": int(since)}
+    command = _command(cluster, "logs", node, times)
+    return UndoableCommand(name=f"logs {node}", node=node, command=command, undo=(), directory=cluster.directory)
+
+
+def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
+    """A sentence for each program that the test's commands need, and that is not there."""
+    families = [family for family in families_of(test, cluster) if not is_built_in(family, cluster)]
+    verbs = [verb for family in families for verb in (VERBS[family], UNDO[VERBS[family]])]
+    commands = [(cluster.commands[verb], cluster.directory) for verb in verbs]
+    if test.probe is not None:
+        commands += [(cluster.unmasked(text), os.getcwd()) for text in (test.probe.command[0], test.probe.undo)]
+    for program, directory in {missing_program(text, directory): directory for text, directory in commands}.items():
+        if program:
+            where = f"an executable file in {directory}" if "/" in program else "on the PATH"
+            yield f"{program} is not {where}"
+
+
+def _command(cluster: RunningCluster, verb: str, node: str, further: Mapping[str, object]) -> tuple[str, ...]:
+    address = cluster.nodes[node]
+    values = {"node": node, "host": address.host, "port": address.port, **further}
+    template = cluster.commands[verb]
+    if placement := cluster.placements.get(node):
+        # A `start` of the user's may make a new container under the same name.
+        values[CONTAINER] = placement.id if CONTAINER in cluster.commands.get("start", CONTAINER) else placement.name
+        template = template.replace(f"{{{ENGINE}}}", placement.engine)
+    text = filled(template, values)
+    return (*SHELL, cluster.masked(text)) if text else ()

@@ -1,0 +1,296 @@
+"""Commands the nodes of the local world, and receives their events on the event loop."""
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, TriggerEvent
+from splitbrain.nemesis.injection.armed import ArmedFault
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.support.units import SECOND
+
+from ..actions import Completed, Crashed, HostLost, RuntimeEventQueue
+from ..nodes.clock import MonotonicClock
+from ..processes.networks.channel import LostError
+from ..processes.networks.framing import SocketAddress
+from ..processes.supervisor import Supervisor
+from .client import Client
+from .frames import Became, Drift, Freeze, Jump, Meet, Port, Reached, Start, State, Thaw, Watch
+from .links import LocalLinks
+from .machines import Machines
+from .node import Watched
+from .server import EndedError, Server
+
+
+class Coordinator(Supervisor[Server]):
+    """A supervisor that talks to its servers, and so is the levers `Time` and `Clocks` too. The world sets `injector`.
+
+    While a fault is aimed and begun all servers stand still, wherever they are. One that came to a moment for which a
+    trigger waits stands still as well, until that was dealt with.
+    """
+
+    injector: FaultInjector
+
+    def __init__(
+        self,
+        servers: Mapping[str, Server],
+        clients: Mapping[str, Client],
+        reports: RuntimeEventQueue,
+        clock: MonotonicClock,
+        loop: asyncio.AbstractEventLoop,
+        machines: Machines,
+        memory: bool,
+    ) -> None:
+        super().__init__(servers)
+        self.error: BaseException | None = None
+        """The error that ends the run."""
+        self.closed = False
+        self.nodes: Mapping[str, Server | Client] = {**servers, **clients}
+        self.links = LocalLinks(self.nodes, machines.network)
+        self._clients = clients
+        self._reports = reports
+        self._clock = clock
+        self._loop = loop
+        self._machines = machines
+        self._network = machines.network
+        self._memory = memory
+        self._still = False
+        self._overheard: list[tuple[Server, Port | Reached | Became]] = []
+        """Frames that servers sent before they stood still. They are handled when the servers go on."""
+        self.answerers: dict[int, str] = {}
+        """The server whose message completed each operation, by its number."""
+        self.roles: list[tuple[int, str, str]] = []
+        """Each change of a role: the time, the server, and the new role."""
+        self._watched: tuple[Watched, ...] = ()
+        self._starting: set[str] = set()
+        self._ready: list[Server] = []
+        self._begun = False
+
+    @property
+    def now(self) -> int:
+        """Time since the start of the run, nanoseconds."""
+        return self._clock.now
+
+    @property
+    def complete(self) -> bool:
+        """Whether every server that was started has come up."""
+        return not self._starting
+
+    @contextmanager
+    def standstill(self) -> Iterator[None]:
+        """Have all servers stand still that are up and not paused, and say what they know."""
+        if self._still:
+            yield
+            return
+        self._still = True
+        halted = [server for server in self.seen.values() if server.up and not server.blocked]
+        for server in halted:
+            server.tell(Freeze(self._memory))
+        for server in halted:
+            with self._unless_lost(server):
+                self._ask(server)
+        self.take_counts()
+        try:
+            yield
+        finally:
+            self._still = False
+            self.refresh_watch()
+            for server in halted:
+                if server.up:
+                    server.tell(Thaw())
+
+    def take_counts(self) -> None:
+        """Count what faults did at clients, and between the nodes."""
+        self._count(self._network.take_counts())
+        for client in self._clients.values():
+            self._count(client.local.take_counts())
+
+    def refresh_watch(self) -> None:
+        """Tell every node for which moments triggers wait, if that has changed."""
+        watched = tuple(dict.fromkeys(_watched(one, self.injector.effects) for one in self.injector.armed))
+        wanted = tuple(one for one in watched if one is not None)
+        if wanted != self._watched:
+            self._watched = wanted
+            for node in self.nodes.values():
+                if node.up:
+                    node.tell(Watch(wanted))
+
+    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
+        """Call the function after `delay` nanoseconds."""
+        self._loop.call_later(delay / SECOND, self.guarded, function, *arguments)
+
+    def guarded(self, function: Callable[..., None], *arguments: object) -> None:
+        """Call a function from the loop: whatever it raises ends the run, and what it reports is taken up."""
+        try:
+            function(*arguments)
+            self.refresh_watch()
+        except ContractError as error:
+            self.fail(error)
+        if self._reports:
+            self.wake()
+
+    def wake(self) -> None:
+        """Have whoever runs the loop look at what there is."""
+        if not self.closed:
+            self._loop.stop()
+
+    def fail(self, error: BaseException) -> None:
+        """End the run with this error, unless one came before."""
+        self.error = self.error or error
+        self.wake()
+
+    # Levers
+
+    def start(self, name: str) -> None:
+        """Start a server's process. It is up when it has come so far that it is told where the others are."""
+        server = self.seen[name]
+        if server.lost:
+            return
+        with self._unless_lost(server):
+            super().start(name)
+            self._starting.add(name)
+            self._loop.add_reader(server.channel.fileno(), self.guarded, self._listen, server)
+
+    def kill(self, name: str, family: Family) -> None:
+        """Kill a server's process. The next one does to the disk what the family says."""
+        if self.seen[name].running:
+            self._loop.remove_reader(self.seen[name].channel.fileno())
+        super().kill(name, family)
+        self._starting.discard(name)
+        self.roles.append((self.now, name, ""))
+
+    def pause(self, name: str) -> None:
+        with self._unless_lost(self.seen[name]):
+            super().pause(name)
+
+    def resume(self, name: str) -> None:
+        with self._unless_lost(self.seen[name]):
+            super().resume(name)
+
+    def drift(self, name: str, gain: int) -> None:
+        self.seen[name].tell(Drift(gain))
+
+    def jump(self, name: str, step: int) -> None:
+        self.seen[name].tell(Jump(step))
+
+    # Events of clients
+
+    def answered(self, op: Invocation, outcome: Outcome, value: Value, error: str | None, server: str) -> None:
+        """A client has completed an operation, after a message from `server` if that is not empty."""
+        if op.operation < 0:
+            self.injector.administered(op, outcome, value, error)
+        else:
+            if server:
+                self.answerers[op.operation] = server
+            self._reports.append(Completed(op.operation, outcome, value, error))
+            self.wake()
+
+    def moment_at(self, name: str, moment: TriggerEvent, type_: str) -> None:
+        """A client came to a moment that a trigger waits for."""
+        self.injector.fire(moment, type_, self.nodes[name])
+        self.refresh_watch()
+        if self._reports:
+            self.wake()
+
+    # Events of servers
+
+    def _listen(self, server: Server) -> None:
+        with self._unless_lost(server):
+            while server.running and server.channel.waits():
+                self._take_in(server, server.hear())
+
+    @contextmanager
+    def _unless_lost(self, server: Server) -> Iterator[None]:
+        """A server whose machine is lost is down for good, and one that has ended by itself is started again after a
+        while if a fault excuses that. Before the run has begun both are errors."""
+        try:
+            yield
+        except LostError as error:
+            if not self._begun:
+                raise ContractError(str(error)) from None
+            self.kill(server.name, "kill")
+            server.lost = True
+            self._reports.append(HostLost(server.name, str(error)))
+            self.wake()
+        except EndedError as error:
+            if not self._begun or not self.injector.excuse(server.name):
+                raise
+            excuse = self.injector.exited(server.name)
+            self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin, log=error.log))
+            self.wake()
+
+    def _take_in(self, server: Server, said: Port | Reached | Became | State) -> None:
+        match said:
+            case Port(port):
+                self._introduce(server, port)
+            case Reached(moment, event, role):
+                server.role = role
+                self.injector.fire(moment, event, server)
+                self.refresh_watch()
+                server.tell(Thaw())
+            case Became(role):
+                self.roles.append((self.now, server.name, role))
+            case State():
+                raise ContractError(f"{server.name} sent its state without a request")
+
+    def _introduce(self, server: Server, port: int) -> None:
+        """A process is ready. At first all wait for each other; time begins when all are there."""
+        server.port = port
+        self._ready.append(server)
+        if not self._begun and len(self._ready) < len(self.seen):
+            return
+        if not self._begun:
+            self._clock.origin = time.monotonic_ns()
+            self._begun = True
+        for one in self._ready:
+            self._begin(one)
+        self._ready.clear()
+        if self.complete:
+            self.wake()
+
+    def _begin(self, server: Server) -> None:
+        """Tell a server of the others and of the faults in force, tell them of it, and start its node."""
+        server.tell(Meet({name: self._route(server, other) for name, other in self.nodes.items()}))
+        self.links.remind(server)
+        for other in self.nodes.values():
+            if other is not server and other.up:
+                other.tell(Meet({server.name: self._route(other, server)}))
+        server.tell(Start(self._machines.origin(server.name, self._clock.origin)))
+        server.tell(Watch(self._watched))
+        server.up = True
+        self._starting.discard(server.name)
+
+    def _route(self, src: Server | Client, dst: Server | Client) -> SocketAddress:
+        return self._network.route(src.name, dst.name, (dst.address, dst.port))
+
+    def _ask(self, server: Server) -> None:
+        """Take in a server's state. What it says before that is dealt with later."""
+        while not isinstance(said := server.hear(), State):
+            self._overheard.append((server, said))
+            self._loop.call_soon(self.guarded, self._take_overheard)
+        server.remember(said)
+        self._count(said.counts)
+
+    def _take_overheard(self) -> None:
+        if self._overheard:
+            server, said = self._overheard.pop(0)
+            if server.up:
+                self._take_in(server, said)
+
+    def _count(self, counts: Mapping[int, int]) -> None:
+        for unit, count in counts.items():
+            self.injector.effects[unit].count += count
+
+
+def _watched(one: ArmedFault, effects: Mapping[int, Effect]) -> Watched | None:
+    """What nodes must tell of for this trigger; None if that is nothing, now."""
+    trigger = one.trigger
+    if trigger.moment in ("start", "stop") or (trigger.follows is not None and trigger.follows not in effects):
+        return None
+    injector_selects = ":" in trigger.node or trigger.node == "followers"
+    return Watched(trigger.moment, trigger.type, trigger.after, "" if injector_selects else trigger.node)

@@ -1,0 +1,170 @@
+"""A server as a process: one node, which the bench that started it commands over a channel.
+
+    python -m splitbrain.bench.runtimes.local.host FILE_DESCRIPTOR
+
+The first frame is a `Boot`; the process answers with its port, and starts the node when it is told where the others
+are. It stands still between `freeze` and `thaw`, and while the bench deals with a moment. It dies with the bench.
+"""
+
+import asyncio
+import os
+import socket
+import sys
+import zlib
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, NoReturn
+
+from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.nemesis.fault import TriggerEvent
+from splitbrain.nemesis.injection.disk_after_kill import after_kill
+from splitbrain.reports.formatting.text import printable
+from splitbrain.support.standard_output import keep_output
+
+from ...definition.catalogue import system as system_called
+from ..crash import origin_of, sentence_of
+from ..nodes.clock import MonotonicClock
+from ..nodes.host import Host
+from ..nodes.links import chance
+from ..processes.networks.channel import Channel, ClosedError
+from ..processes.networks.framing import new_socket
+from ..processes.workspace import die_with
+from .boot import Boot, codec_of
+from .disk import FileDisk, read, save
+from .frames import Became, Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out
+from .memory import memory_excerpt
+from .node import LocalNode
+
+
+class LoggingHost(Host):
+    """A node whose log goes to the standard output of its process."""
+
+    def write(self, text: str) -> None:
+        for line in text.split("\n"):
+            sys.stdout.write(f"{self._world.now / 1e9:.6f} {printable(line)}\n")
+        sys.stdout.flush()
+
+
+class NodeProcess:
+    """The node, and the channel to the bench."""
+
+    def __init__(self, channel: Channel[Command], boot: Boot, loop: asyncio.AbstractEventLoop) -> None:
+        self._channel = channel
+        self._loop = loop
+        self._frozen = 0
+        self._reported = ""
+        system = system_called(boot.system)
+        self._model = system.fault_model
+        deployment = system.deploy(boot.servers, boot.bug)
+        clock = self._clock = MonotonicClock(0)
+        host = LoggingHost(boot.name, deployment.servers[boot.name], boot.seed, clock, is_client=False)
+        host.epoch = boot.epoch - 1
+        if boot.died is not None:
+            draw = partial(chance, zlib.crc32(boot.name.encode()), boot.epoch - 1, boot.links.root)
+            save(Path(boot.disk), after_kill(read(Path(boot.disk)), boot.died, draw))
+        host.disk = FileDisk(Path(boot.disk))
+        self._node = LocalNode(
+            host,
+            codec_of(deployment),
+            boot.links,
+            clock,
+            loop,
+            moment=self._moment,
+            failed=self._failed,
+            handled=self._report_role,
+        )
+        loop.set_exception_handler(self._raised)
+        listening = self._node.listen(boot.address, new_socket, boot.secret)
+        channel.send(Port(loop.run_until_complete(listening)))
+
+    def commands(self) -> None:
+        """Carry out what the bench has sent."""
+        try:
+            self._obey()
+        except ClosedError:
+            os._exit(0)
+
+    def _obey(self) -> None:
+        """Carry out what has arrived, all of it, since the loop does not see what the channel has read already."""
+        while self._frozen > 0 or self._channel.waits():
+            self._carry_out(self._channel.receive())
+
+    def _carry_out(self, command: Command) -> None:
+        match command:
+            case Start(origin):
+                self._clock.origin = origin
+                self._node.start()
+            case Freeze(memory):
+                self._frozen += 1
+                self._tell_state(memory)
+            case Thaw():
+                self._frozen -= 1
+            case Boot():
+                raise ContractError("a server's process received a second Boot frame")
+            case _:
+                carry_out(command, self._node)
+
+    def _tell_state(self, asked: bool) -> None:
+        """Say what faults must know: the role, the counts and, if it is asked for, what they ask of the memory."""
+        host = self._node.host
+        try:
+            role, memory = self._role(), memory_excerpt(host.node, self._model) if asked and host.up else None
+        except ContractError as error:
+            self._failed(error)
+        except Exception as error:
+            self._failed(ContractError(f"{host.name}: its state cannot be sent: {type(error).__name__}: {error}"))
+        else:
+            self._channel.send(State(role, self._node.take_counts(), memory))
+
+    def _role(self) -> str:
+        return str(self._node.host.believes()) if self._node.host.up else ""
+
+    def _report_role(self) -> None:
+        """Send the role if a handler has changed it. Errors are raised later, when the bench asks for the state."""
+        with suppress(ClosedError, ContractError):
+            if (role := self._role()) != self._reported:
+                self._reported = role
+                self._channel.send(Became(role))
+
+    def _moment(self, moment: TriggerEvent, type_: str) -> None:
+        try:
+            self._channel.send(Reached(moment, type_, self._role()))
+            self._frozen += 1
+            self._obey()
+        except ClosedError:
+            os._exit(0)
+
+    def _raised(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if isinstance(error := context.get("exception"), WorldError):
+            self._channel.send(Failed(str(error), innocent=True))
+            os._exit(1)
+        loop.default_exception_handler(context)
+
+    def _failed(self, error: ContractError) -> NoReturn:
+        self._channel.send(Failed(sentence_of(error), origin=origin_of(error)))
+        sys.stdout.flush()
+        os._exit(1)
+
+
+def main() -> None:
+    """Run the server whose channel is the file descriptor given as the argument."""
+    keep_output()  # its log may be on a disk that is full, which is no failure of the system
+    channel: Channel[Command] = Channel(socket.socket(fileno=int(sys.argv[1])), Command)
+    loop = asyncio.new_event_loop()
+    try:
+        boot = channel.receive()
+        assert isinstance(boot, Boot)
+        die_with(boot.parent)
+        server = NodeProcess(channel, boot, loop)
+    except ClosedError:
+        return
+    except SplitbrainError as error:
+        channel.send(Failed(str(error), innocent=isinstance(error, WorldError)))
+        return
+    loop.add_reader(channel.fileno(), server.commands)
+    loop.run_forever()
+
+
+if __name__ == "__main__":
+    main()

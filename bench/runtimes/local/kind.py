@@ -1,0 +1,34 @@
+"""The kind of the local world: nodes as processes, on this machine or on remote hosts."""
+
+from contextlib import AbstractContextManager
+from typing import Final
+
+from ..capabilities import of_processes
+from ..kind import RuntimeConfig, RuntimeKind
+from ..provenance import provenance
+from ..runtime import Runtime
+
+
+def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    from .runtime import LocalRuntime  # It needs Linux.
+
+    test, system, logs = setting.test, setting.system, setting.logs
+    if test.remote is None:
+        return LocalRuntime(test, setting.deployment, system.fault_model, logs, setting.capture)
+    from .remote_machines import Hosts  # paramiko is an extra
+
+    return LocalRuntime(
+        test,
+        setting.deployment,
+        system.fault_model,
+        logs,
+        machines=lambda servers, _: Hosts(test, system, servers, logs),
+    )
+
+
+KIND: Final = RuntimeKind(
+    fit=lambda system, test: system.processes or system,
+    abilities=of_processes,
+    provenance=lambda system, test: provenance(system.deploy.__module__, {}),
+    open=_open,
+)

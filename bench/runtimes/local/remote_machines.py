@@ -1,0 +1,150 @@
+"""The hosts of a remote world, as the machines that its servers run on (bench/runtimes/local/machines.py)."""
+
+import shutil
+import tempfile
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.system import System
+
+from ...definition.hosts import Host, parse_host
+from ...definition.test import Test
+from ..processes.networks.channel import End, LostError
+from ..processes.networks.network import Network
+from ..ssh.agent_connection import RemoteAgent
+from ..ssh.firewalls import Firewalls, HostNetwork, firewall_problems
+from ..ssh.start_agents import reach, require_none
+from ..ssh.upload import upload_for
+from .machines import PROGRAM, log_name
+
+
+class Hosts:
+    """Servers on hosts, one after the other and again from the first, reached over one connection to each.
+
+    Raises UsageError with the problems of all hosts.
+    """
+
+    elsewhere = True
+
+    def __init__(self, test: Test, tested: System, servers: Sequence[str], logs: Path | None) -> None:
+        remote, network = test.remote, test.network
+        assert remote is not None
+        hosts = [parse_host(text) for text in dict.fromkeys(remote.hosts)][: len(servers)]
+        if not hosts:
+            raise UsageError("--mode remote needs hosts: pass --host user@host:port, or --hosts FILE")
+        code = upload_for(test, tested)
+        self.agents: list[RemoteAgent] = []
+        self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
+        self._logs = logs or self._temporary or Path()
+        try:
+            self.agents, problems = reach(hosts, remote, code)
+            problems += self._unreachable()
+            if network == "nftables":
+                problems += self._shared(len(servers) - len(hosts))
+                problems += firewall_problems(self.agents, "remove --network nftables")
+            require_none(problems)
+            self._of = {server: self.agents[number % len(hosts)] for number, server in enumerate(servers)}
+            self._numbers = {server: number for number, server in enumerate(servers)}
+            self._lives = dict.fromkeys(servers, 0)
+            self.network: Network = HostNetwork(self._of, self._own_address())
+            if network == "nftables":
+                self.network = Firewalls(self._of, self._own_address())
+        except BaseException:
+            self.close()
+            raise
+
+    def spawn(self, server: str) -> "RemoteProcess":
+        self._lives[server] += 1
+        return RemoteProcess(self._of[server], f"{server}/{self._lives[server]}", log_name(server))
+
+    def parent(self, server: str) -> int:
+        return self._of[server].pid
+
+    def listens(self, server: str) -> str:
+        return self._of[server].listens
+
+    def disk(self, server: str) -> str:
+        return f"{self._of[server].directory}/{self._numbers[server]}.disk"
+
+    def log(self, server: str) -> Path:
+        return self._logs / log_name(server)
+
+    def origin(self, server: str, origin: int) -> int:
+        return origin + self._of[server].offset
+
+    def close(self) -> None:
+        with ThreadPoolExecutor(max(1, len(self.agents))) as pool:
+            for agent in self.agents:
+                pool.submit(self._end, agent)
+        if self._temporary is not None:
+            shutil.rmtree(self._temporary, ignore_errors=True)
+
+    def _end(self, agent: RemoteAgent) -> None:
+        servers = [server for server, other in getattr(self, "_of", {}).items() if other is agent]
+        with suppress(LostError):
+            agent.fetch({log_name(server): self.log(server) for server in servers})
+        agent.close()
+
+    def _unreachable(self) -> Iterator[str]:
+        for agent in self.agents:
+            try:
+                agent.find_direct_route()
+            except OSError:
+                yield (
+                    f"{agent.host}: reachable only through a jump host, but the nodes of this system connect to "
+                    "Splitbrain directly: run Splitbrain in the hosts' network"
+                )
+
+    def _shared(self, surplus: int) -> Iterator[str]:
+        """The hosts that a firewall cannot cut off. There are `surplus` more servers than hosts."""
+        places = [agent.address for agent in self.agents]
+        for number, agent in enumerate(self.agents):
+            here = agent.address == agent.seen_from
+            if agent.address and (here or number < surplus or places.count(agent.address) > 1):
+                why = "Splitbrain runs there too" if here else "it has several servers"
+                yield f"{agent.host}: cannot be partitioned with nftables: {why}: remove --network nftables"
+
+    def _own_address(self) -> str:
+        """The address of this machine that all hosts can be given."""
+        seen: dict[str, Host] = {agent.seen_from: agent.host for agent in self.agents}
+        if len(seen) > 1:
+            (one, first), (other, second), *_ = seen.items()
+            raise UsageError(f"{first} is reached from {one}, {second} from {other}: use hosts on the same network")
+        (address,) = seen
+        if ":" in address:
+            raise UsageError(f"{seen[address]}: Python nodes do not support IPv6: pass the host's IPv4 address")
+        return address
+
+
+class RemoteProcess:
+    """A server's process on a host, under a name that no other had."""
+
+    pid: int | None = None
+
+    def __init__(self, agent: RemoteAgent, name: str, log: str) -> None:
+        self._agent = agent
+        self._name = name
+        self.line: End = agent.line(name)
+        agent.tell("spawn", id=name, module=PROGRAM, log=log, directory=agent.project)
+        if agent.lost:
+            raise LostError(agent.lost)
+
+    @property
+    def lost(self) -> str:
+        return self._agent.lost
+
+    def wait(self) -> int | None:
+        return self._agent.code(self._name)
+
+    def kill(self) -> None:
+        with suppress(LostError):
+            self._agent.ask("kill", id=self._name)
+
+    def pause(self) -> None:
+        self._agent.ask("pause", id=self._name)
+
+    def resume(self) -> None:
+        self._agent.ask("resume", id=self._name)

@@ -1,0 +1,322 @@
+"""The local world, as the runner drives it (bench/runtimes/actions.py)."""
+
+import asyncio
+import os
+import secrets
+import signal
+import threading
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from types import FrameType, TracebackType
+from typing import Any
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.injection.injector import ADMIN, FaultInjector
+from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.reports.model.record import Finding
+from splitbrain.reports.model.server_record import ServerRecord, role_spans
+from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.units import SECOND
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import derive
+from splitbrain.systems.system import Deployment, FaultModel
+
+from ...definition.test import Test
+from ..actions import Action, Arm, Healed, RuntimeEvent, RuntimeEventQueue
+from ..base import BaseRuntime
+from ..nodes.clock import MonotonicClock
+from ..nodes.host import Host
+from ..processes.workspace import start_of
+from ..runtime import RuntimeRecord
+from .boot import Boot, codec_of
+from .client import Client
+from .coordinator import Coordinator
+from .machines import Machines, Process, ThisMachine
+from .memory import WARNING, asks, reader_of, without
+from .node import Links, LocalNode
+from .server import Server
+
+PATIENCE = 120.0
+"""Seconds that servers have to start, as databases have: where the machine is busy, Python takes half a minute."""
+FINEST = 0.001
+"""A loop's timers are no more precise than this (seconds): what is due sooner is waited for by looking again."""
+
+
+class LocalRuntime(BaseRuntime[FaultInjector]):
+    """The deployment of a test: its servers as processes, its clients c0, c1, … in this one, in real time.
+
+    `model` bounds the faults. Logs of servers are written to `logs`, a directory that exists; without it they are not
+    kept. Packets are written to the file `capture`, where the network can. `machines` says where servers run, given
+    their names and those of the other nodes: here, unless it is given.
+
+    To be used in a `with` statement, at whose end all processes have ended. `perform` and `advance` raise
+    ContractError for what a handler does that it may not, and if a server ends by itself.
+    """
+
+    def __init__(
+        self,
+        test: Test,
+        deployment: Deployment,
+        model: FaultModel,
+        logs: Path | None = None,
+        capture: Path | None = None,
+        machines: Callable[[Sequence[str], Sequence[str]], Machines] | None = None,
+    ) -> None:
+        if start_of(os.getpid()) is None:
+            raise UsageError("real mode needs Linux with /proc: use --mode simulated")
+        if test.system.startswith("__main__:"):
+            raise UsageError(
+                f"{test.system}: server processes must be able to import the system: define it in a module"
+            )
+        self._clock = MonotonicClock(time.monotonic_ns())
+        self._test = test
+        self._deployment = deployment
+        self._kind = Links(derive(test.seed, "network"), model.fifo, model.reliable)
+        threads = tuple(f"c{thread}" for thread in range(test.clients))
+        servers, others = tuple(deployment.servers), threads if deployment.admin is None else (*threads, ADMIN)
+        find = machines or (lambda servers, others: ThisMachine((*servers, *others), test, logs, capture))
+        self._machines = find(servers, others)
+        self._loop = asyncio.new_event_loop()
+        self._secret = secrets.token_bytes(32)
+        read = reader_of(model, elsewhere=self._machines.elsewhere)
+        self._blind = read is None and asks(model)
+        model = without(model) if self._blind else replace(model, excerpt=None)  # servers' processes have taken it
+        address, log = self._machines.network.address, self._machines.log
+        self._servers = {name: Server(name, address(name), log(name), read, self._spawn) for name in servers}
+        self._inside = {name: Client(name, address(name)) for name in others}
+        """The nodes in this process: the clients of the runner's threads, and the one for administrative operations."""
+        self._clients: Sequence[Client] = [self._inside[name] for name in threads]
+        self._reports = RuntimeEventQueue()
+        self._coordinator = coordinator = Coordinator(
+            self._servers, self._inside, self._reports, self._clock, self._loop, self._machines, memory=read is not None
+        )
+        levers = FaultPrimitives(
+            time=coordinator,
+            servers=coordinator,
+            links=coordinator.links,
+            clocks=coordinator,
+            resources=coordinator,
+            admin=self._inside.get(ADMIN),
+        )
+        self._injector = coordinator.injector = FaultInjector(
+            levers,
+            self._reports,
+            groups=deployment.groups,
+            clients=others,
+            model=model,
+            seed=test.seed,
+            beyond_tolerance=test.beyond_tolerance,
+        )
+        self._healing = False
+        self._interrupted = False
+        self._waits = False
+        self._before: Any = None
+        self._restart = 0
+        self._ended = 0
+
+    def __enter__(self) -> "LocalRuntime":
+        if threading.current_thread() is threading.main_thread():
+            self._before = signal.signal(signal.SIGINT, self._interrupt)
+        try:
+            self._start()
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.close()
+
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
+    def perform(self, action: Action) -> None:
+        """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        super().perform(action)
+        self._coordinator.refresh_watch()
+        if isinstance(action, Arm):
+            with self._coordinator.standstill():
+                pass  # so that every node looks out for it before anything else happens
+
+    def _heal(self) -> None:
+        super()._heal()
+        self._healing = True
+
+    def advance(self, until: int | None) -> list[RuntimeEvent]:
+        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
+
+        Returns its reports, or [] if there are none up to `until`.
+        """
+        coordinator = self._coordinator
+        if not self._reports and coordinator.error is None and not self._healed():
+            self._run(until)
+            self._healed()
+        if coordinator.error is not None:
+            raise coordinator.error
+        if self._interrupted:
+            raise KeyboardInterrupt
+        return self._reports.take()
+
+    @property
+    def restart(self) -> int:
+        """As long as all of them took to start at first, on this machine, as busy as it is."""
+        return self._restart
+
+    def findings(self) -> tuple[Finding, ...]:
+        """None, because the bench does not look into servers that are processes."""
+        return ()
+
+    def record(self) -> RuntimeRecord:
+        """The logs are those of clients. Servers write theirs themselves."""
+        roles, asked = role_spans(self._coordinator.roles, self._ended), self._coordinator.answerers
+        return RuntimeRecord(
+            effects=self.effects,
+            warnings=(WARNING,) if self._blind else (),
+            logs={client.name: client.local.host.lines for client in self._clients},
+            servers=ServerRecord(names=tuple(self._deployment.servers), asked=asked, roles=roles, logs=()),
+        )
+
+    def pids(self) -> dict[str, int]:
+        """The numbers of the servers' processes, by name."""
+        return {name: server.pid for name, server in self._servers.items() if server.pid is not None}
+
+    def close(self) -> None:
+        """End all processes, close all connections, and remove what was on disk. Nothing happens the second time."""
+        if self._loop.is_closed():
+            return
+        if self._before is not None:
+            signal.signal(signal.SIGINT, self._before)
+        self._end()
+
+    @INTERRUPTS.held()
+    def _end(self) -> None:
+        self._ended = self.now
+        self._coordinator.close()
+        for server in self._servers.values():
+            server.kill()
+        for client in self._inside.values():
+            if hasattr(client, "local"):
+                client.local.close()
+        self._coordinator.closed = True
+        self._look()  # since to close a connection takes a turn of the loop, and so does to end its protocol
+        self._look()
+        self._loop.run_until_complete(self._loop.shutdown_default_executor())
+        self._loop.close()
+        self._machines.close()
+
+    def _spawn(self, server: Server) -> tuple[Process, Boot]:
+        return self._machines.spawn(server.name), Boot(
+            parent=self._machines.parent(server.name),
+            system=self._test.system,
+            servers=self._test.servers,
+            bug=self._test.bug,
+            name=server.name,
+            address=self._machines.listens(server.name),
+            epoch=server.epoch,
+            seed=self._test.seed,
+            links=self._kind,
+            disk=self._machines.disk(server.name),
+            died=server.died,
+            secret=self._secret,
+        )
+
+    def _start(self) -> None:
+        """Bring up the servers, then the clients. Time begins when all are there."""
+        coordinator = self._coordinator
+        self._loop.set_exception_handler(lambda _, context: coordinator.fail(_error_in(context)))
+        codec = codec_of(self._deployment)
+        clients = self._inside.values()
+        new_socket = self._machines.network.new_socket
+        for client in clients:
+            make = self._deployment.client if client.name != ADMIN else self._deployment.admin
+            assert make is not None
+            client.local = self._client(client.name, make, codec)
+            client.port = self._loop.run_until_complete(
+                client.local.listen(client.address, partial(new_socket, client.name), self._secret)
+            )
+        begun = time.monotonic_ns()
+        for name in self._servers:
+            coordinator.start(name)
+        self._run(self.now + round(PATIENCE * SECOND))
+        self._restart = time.monotonic_ns() - begun
+        if self._interrupted:
+            raise KeyboardInterrupt
+        if not coordinator.complete:
+            raise coordinator.error or ContractError(f"the servers did not start within {PATIENCE:g} s")
+        for client in clients:
+            client.local.meet(
+                {
+                    name: self._machines.network.route(client.name, name, (other.address, other.port))
+                    for name, other in coordinator.nodes.items()
+                }
+            )
+            client.local.start()
+        with coordinator.standstill():
+            pass  # so that every node has started before it is asked for anything
+
+    def _client(self, name: str, make: Callable[[], Node], codec: Codec) -> LocalNode:
+        coordinator = self._coordinator
+        return LocalNode(
+            Host(name, make, self._test.seed, self._clock, is_client=True),
+            codec,
+            self._kind,
+            self._clock,
+            self._loop,
+            moment=lambda moment, type_: coordinator.moment_at(name, moment, type_),
+            failed=coordinator.fail,
+            answered=coordinator.answered,
+        )
+
+    def _run(self, until: int | None) -> None:
+        """Run the loop until something is to be reported or goes wrong, or that time has come."""
+        loop = self._loop
+        wait = None if until is None else (until - self.now) / SECOND
+        if wait is not None and wait < FINEST:
+            self._look()
+            return
+        timer = None if wait is None else loop.call_later(wait, loop.stop)
+        self._waits = True
+        try:
+            if not self._interrupted:
+                loop.run_forever()
+        finally:
+            self._waits = False
+            if timer is not None:
+                timer.cancel()
+
+    def _interrupt(self, number: int, frame: FrameType | None) -> None:
+        """The user pressed Ctrl-C: end between two events, or at once if that has been tried."""
+        if not INTERRUPTS.is_new():
+            return
+        if self._interrupted:
+            raise KeyboardInterrupt
+        self._interrupted = True
+        if self._waits:  # else the loop is at something short, which is to become whole
+            self._loop.call_soon_threadsafe(self._coordinator.wake)
+
+    def _look(self) -> None:
+        """Deal with what is there, without waiting."""
+        self._loop.call_soon(self._loop.stop)
+        self._loop.run_forever()
+
+    def _healed(self) -> bool:
+        """Report that everything is healed, once every server is back."""
+        if not (self._healing and self._coordinator.complete):
+            return False
+        self._healing = False
+        with self._coordinator.standstill():
+            pass  # so that all has been counted
+        self._reports.append(Healed())
+        return True
+
+
+def _error_in(context: dict[str, object]) -> BaseException:
+    error = context.get("exception")
+    return error if isinstance(error, BaseException) else RuntimeError(str(context.get("message")))

@@ -1,0 +1,96 @@
+"""The kinds of the two worlds of programs that speak Maelstrom's protocol: in real time, and simulated."""
+
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import CLOCKS, DISKS, STORAGE
+from splitbrain.systems.system import System
+
+from ...definition.test import Test
+from ..capabilities import Capabilities, of_processes
+from ..kind import RuntimeConfig, RuntimeKind
+from ..provenance import Provenance, provenance
+from ..runtime import Runtime
+from ..tracer.host import properties
+from ..tracer.self_test import isolation_note
+from ..tracer.tracer import VERSION, is_supported
+from .command import command_of, fingerprint
+
+NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
+    CLOCKS, "Splitbrain cannot set the clock of a Maelstrom program in real mode; use --mode simulated, or pause"
+)
+NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
+    (*STORAGE, *DISKS, "power"),
+    "Splitbrain cannot corrupt the files of a Maelstrom program in real mode; use kill with --mode simulated",
+)
+NO_POWER: Final[dict[str, str]] = dict.fromkeys(
+    (*DISKS, "power"),
+    "supported only for servers with an adapter; killing a simulated Maelstrom program already loses its unsynced "
+    "writes",
+)
+LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
+"""The workloads that each node must serve by itself, so that there is no failover to wait for."""
+
+
+def _fit(system: System, test: Test) -> System:
+    system = system.processes or system
+    if test.world not in ("local", "simulated"):
+        raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
+    if test.network != "loopback":
+        raise UsageError(f"{system.name} has its own network: remove --network {test.network}")
+    if test.workload in LEADERLESS:
+        return replace(system, fault_model=replace(system.fault_model, failover=0))
+    return system
+
+
+def _fit_simulated(system: System, test: Test) -> System:
+    system = _fit(system, test)
+    return replace(system, fault_model=replace(system.fault_model, traced=True))
+
+
+def _abilities(test: Test) -> Capabilities:
+    return msgspec.structs.replace(of_processes(test), directories=True, lacks=NO_CLOCKS | NO_DAMAGE)
+
+
+def _simulated_abilities(test: Test) -> Capabilities:
+    return Capabilities(name="simulated mode", needs_linux=True, directories=True, lacks=NO_POWER)
+
+
+def _simulated_provenance(system: System, test: Test) -> Provenance:
+    """A seed gives the same run only with the same program, so its files are told apart by their content."""
+    files = fingerprint(command_of(system.program, dict(test.binaries)))
+    programs = {name: f"{command} ({files})" for name, command in test.binaries}
+    return msgspec.structs.replace(provenance(system.deploy.__module__, programs, kernel=VERSION), host=properties())
+
+
+def _open(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    from .real_time import RealTimeWorld  # It needs Linux.
+
+    return RealTimeWorld(setting)
+
+
+def _open_simulated(setting: RuntimeConfig) -> AbstractContextManager[Runtime]:
+    from .virtual_time import VirtualTimeWorld  # It needs Linux.
+
+    return VirtualTimeWorld(setting)
+
+
+KIND: Final = RuntimeKind(
+    fit=_fit,
+    abilities=_abilities,
+    provenance=lambda system, test: provenance(system.deploy.__module__, dict(test.binaries)),
+    open=_open,
+    can_be_simulated=is_supported(),
+)
+SIMULATED_KIND: Final = RuntimeKind(
+    fit=_fit_simulated,
+    abilities=_simulated_abilities,
+    provenance=_simulated_provenance,
+    open=_open_simulated,
+    repeatable=True,
+    machine_note=isolation_note,
+)

@@ -1,0 +1,237 @@
+"""Carries the messages between the nodes, clients and services of a Maelstrom program."""
+
+import zlib
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from itertools import count
+from typing import Any, Final
+
+import msgspec
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.primitives import Time
+
+from ..actions import Crashed, PacketArrived, RuntimeEventQueue
+from ..crash import CrashError, cause_of, ending, origin_of_exit
+from ..nodes.links import Link, Parcel, log_uniform, pick
+from .clients import Answers, Client, clients_of
+from .flood import FloodLimit
+from .links import Links
+from .node import Message, Node, parsed
+from .requests import Body, type_of
+from .services import Service
+from .unresponsive_nodes import Silence
+
+LATEST: Final = 12
+"""Among so many requests between nodes, whoever has made more than half of them leads. A new leader of five is known by
+its first heartbeat, after the votes that it has asked for."""
+
+
+class Router:
+    """Carries messages, and tells `injector` of the moments that triggers wait for. The world sets `injector`.
+
+    `setup` are the bodies of the messages that a node gets when it starts, each after the reply to the one before.
+    `slowest` is how long a message between nodes, or to a service, takes at most without a fault
+    (nanoseconds), a tenth of it at least. Clients are beside their nodes: what they see is not older than it must be.
+    """
+
+    injector: FaultInjector
+    packet_count: PacketCount | None = None
+    flood: FloodLimit | None = None
+    """In real time the processor is the limit."""
+
+    def __init__(
+        self,
+        nodes: Mapping[str, Node],
+        clients: int,
+        services: Mapping[str, Service],
+        *,
+        answers: Answers,
+        setup: Callable[[str], Sequence[Body]],
+        slowest: int,
+        root: int,
+        timers: Time,
+        reports: RuntimeEventQueue,
+        trace: bool,
+    ) -> None:
+        self.clients = {client.name: client for client in clients_of(clients, tuple(nodes), self._ask)}
+        self.sent = 0
+        self.between = 0
+        self.silence = Silence()
+        self.spoke = -1
+        """When a node has last sent another one anything (nanoseconds)."""
+        self.trace: list[dict[str, Any]] | None = [] if trace else None
+        self._asking: deque[Node] = deque(maxlen=LATEST)
+        self._nodes = nodes
+        self._services = services
+        self._answers = answers
+        self._setup = setup
+        self._starter = f"c{clients}"
+        self._delays = log_uniform(max(1, slowest // 10), slowest) if slowest else ()
+        self._root = root
+        self._timers = timers
+        self._reports = reports
+        self._order = count()
+        self._numbers = count(1)
+        self._identities = count()
+        self._keys: dict[tuple[str, str, str], list[int]] = {}
+        self.links = Links((*self.clients, self._starter), (*nodes, *services), self._release)
+
+    @property
+    def now(self) -> int:
+        return self._timers.now
+
+    # Messages
+
+    def hear(self, node: Node, lines: Sequence[bytes]) -> None:
+        """Take in what a node has written. Raises ContractError for a line that is no message."""
+        for line in lines:
+            message = parsed(line, node.name)
+            for name in (message.src, message.dest):
+                if name not in self.links:
+                    sent = f"{node.name} sent a message from {message.src!r} to {message.dest!r}"
+                    raise ContractError(f"{sent}, but {name!r} is not a known node, client or service")
+            if message.dest == self._starter:
+                self._go_on(node, message.body)
+            else:
+                self.send(message.src, message.dest, message.body)
+
+    def send(self, src: str, dst: str, body: Body) -> None:
+        """Send a message on its way, whatever becomes of it."""
+        type_, end = type_of(body), self._nodes.get(src)
+        if self.injector.armed and end is not None:
+            self.injector.fire("before_send", type_, end)
+        if self.flood is not None and end is not None:
+            self.flood.sent(src, type_, self.now)
+        self.sent += 1
+        self.between += src not in self.clients and dst not in self.clients
+        if end is not None and dst in self._nodes and src != dst:
+            self.spoke = self.now
+            if "in_reply_to" not in body:
+                self._asks(end)
+        if self.packet_count and self._services.keys().isdisjoint((src, dst)):
+            self._count_send(self.packet_count, src, dst)
+        link, key = self.links.link(src, dst), self._keys.get((src, dst, type_))
+        if key is None:
+            key = self._keys[src, dst, type_] = [zlib.crc32(f"{src} {dst} {type_}".encode()), 0]
+        identity, number = key
+        key[1] = number + 1
+        parcel = (next(self._order), body, "", self.now)
+        delays = link.copies(parcel, type_, identity, number, self._root) if link.faulty else [0]
+        if isinstance(delays, str):
+            self._note(delays, link, body, self.now)
+            return
+        near = self.links.involve_client(src, dst) or not self._delays
+        latency = 0 if near else pick(self._delays, identity, number, self._root)
+        for extra in (0, *delays[1:]):
+            self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
+        if self.injector.armed and end is not None:
+            self.injector.fire("after_send", type_, end)
+
+    def _count_send(self, count: PacketCount, src: str, dst: str) -> None:
+        if src != dst and count.hear_send(src, dst, self.now):
+            self._reports.append(PacketArrived())
+
+    def _asks(self, node: Node) -> None:
+        """A node asks another one. Whoever does so most leads, until somebody else does."""
+        self._asking.append(node)
+        if not node.leads and 2 * self._asking.count(node) > LATEST:
+            for each in self._nodes.values():
+                each.leads = each is node
+            self.injector.fire("role", node.believes(), node)
+
+    def _deliver(self, link: Link, parcel: tuple[int, Body, str, int]) -> None:
+        body, dst = parcel[1], link.dst
+        if link.cuts:
+            self._note(link.drop(parcel), link, body, parcel[3])
+        elif dst in self._services:
+            self._note("deliver", link, body, parcel[3])
+            reply = self._services[dst].answer(link.src, body)
+            self.send(dst, link.src, {**reply, "in_reply_to": body.get("msg_id")})
+        elif dst in self.clients:
+            self._note("deliver", link, body, parcel[3])
+            self.silence.answered(body.get("in_reply_to"))
+            self._answered(self.clients[dst], link.src, body)
+        elif dst in self._nodes:
+            node = self._nodes[dst]
+            if self.injector.armed and node.up and not node.blocked:
+                self.injector.fire("deliver", type_of(body), node)
+            self._note("deliver" if node.up else "drop", link, body, parcel[3])
+            if self.packet_count and link.src != dst and self.packet_count.hear(link.src, dst, parcel[3]):
+                self._reports.append(PacketArrived())
+            if node.up and link.src in self.clients:
+                self.silence.asked(dst, body.get("msg_id"), self.now)
+            if node.greeted or link.src in self._services:  # whom a node may ask before it answers `init`
+                self._write(node, link.src, body)
+            elif node.up:
+                node.early.append((link.src, body))
+
+    def _write(self, node: Node, src: str, body: Body) -> None:
+        node.write(msgspec.json.encode(Message(src, node.name, body, next(self._identities))) + b"\n")
+
+    def _release(self, link: Link, parcel: Parcel) -> None:
+        self._timers.call(0, self._deliver, link, parcel)
+
+    def _note(self, kind: str, link: Link, body: Body, sent: int) -> None:
+        if self.trace is not None:
+            self.trace.append(
+                {"time": self.now, "kind": kind, "src": link.src, "dst": link.dst, "sent": sent, "type": type_of(body)}
+                | {"fields": {name: value for name, value in body.items() if name != "type"}}
+            )
+
+    # Clients
+
+    def _ask(self, client: Client, op: Invocation) -> None:
+        body = self._answers.ask(client, op, next(self._numbers))
+        if self.flood is not None:
+            self.flood.requested()
+        self.injector.fire("invoke", op.f, client)
+        named = isinstance(op.input, str) and op.input in self._nodes
+        self.send(client.name, str(op.input) if named else next(client.servers), body)
+
+    def _answered(self, client: Client, src: str, body: Body) -> None:
+        answered = self._answers.take(client, src, body, self.now)
+        if answered is not None:
+            op, reports = answered
+            self._reports += reports
+            self.injector.fire("complete", op.f, client)
+
+    # Nodes
+
+    def welcome(self, node: Node) -> None:
+        """Begin to set up a node that has just been started."""
+        node.untold = [dict(body) for body in self._setup(node.name)]
+        self._set_up(node)
+
+    def _set_up(self, node: Node) -> None:
+        if node.untold:
+            node.untold[0]["msg_id"] = next(self._numbers)
+            self._write(node, self._starter, node.untold[0])
+        else:
+            node.ready = True
+
+    def _go_on(self, node: Node, body: Body) -> None:
+        """A node has answered what set it up: go on with the next."""
+        if not node.untold:
+            return
+        told, given = node.untold[0], type_of(body)
+        if given == f"{told['type']}_ok":
+            del node.untold[0]
+            self._set_up(node)
+            for src, early in node.greet():
+                self._write(node, src, early)
+        elif given == "error" or body.get("in_reply_to") == told["msg_id"]:
+            raise ContractError(f"{node.name} responded to {told['type']} with {body}: expected {told['type']}_ok")
+
+    def crashed(self, node: Node, code: int | None) -> None:
+        """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
+        served = node.ready
+        excuse = self.injector.exited(node.name)
+        ended = "closed its standard output" if code is None else f"exited unexpectedly {ending(code)}"
+        said, origin = cause_of(node.log), origin_of_exit(code, node.log)
+        if not served:
+            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {said}", origin, node.name)
+        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}", origin=origin))

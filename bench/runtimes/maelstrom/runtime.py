@@ -1,0 +1,223 @@
+"""The world of programs that speak Maelstrom's protocol, as the runner drives it (bench/runtimes/actions.py)."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from types import TracebackType
+from typing import Self
+
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.primitives import FaultPrimitives, Time
+from splitbrain.reports.model.record import Finding
+from splitbrain.reports.model.server_record import ServerRecord
+from splitbrain.support.units import SECOND
+from splitbrain.systems.maelstrom import OPTIONS, nanoseconds
+from splitbrain.systems.random_streams import derive, stream
+
+from ..actions import Healed, RuntimeEvent, RuntimeEventQueue
+from ..assertions.collector import Collector
+from ..base import BaseRuntime
+from ..crash import cause_of
+from ..kind import RuntimeConfig
+from ..processes.workspace import Workspace, clean
+from ..runtime import RuntimeLog, RuntimeRecord
+from .clients import Answers
+from .command import command_of, folders_of
+from .node import Node
+from .requests import Body, keys_in_messages
+from .router import Router
+from .services import NAMES, services
+from .topology import TOPOLOGIES
+
+
+class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
+    """The nodes of a program and clients c0, c1, …, with all messages between them. A derived class runs the nodes.
+
+    Nodes log what they write to standard error. Leftovers of killed benches are removed first.
+
+    To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if there is no such
+    program and ContractError if it breaks the protocol.
+    """
+
+    restart = 0
+    _assertions: Collector
+    """A derived class sets it."""
+
+    def __init__(self, setting: RuntimeConfig) -> None:
+        self._setting = setting
+        self._command = command_of(setting.system.program, dict(setting.test.binaries))
+        clean()
+        self._workspace = Workspace(setting.data)
+        self._healing = False
+        self._silent: tuple[str, ...] = ()
+
+    @abstractmethod
+    def close(self) -> None:
+        """End all processes, and remove what was on disk. Nothing happens the second time."""
+
+    @abstractmethod
+    def _start(self) -> None:
+        """Start the nodes, and wait until they are ready."""
+
+    @abstractmethod
+    def _step(self, until: int | None) -> bool:
+        """Do what comes next, waiting up to that time at most. Returns False if nothing more comes before it."""
+
+    @abstractmethod
+    def _beginning(self) -> str:
+        """The date and time that the clocks of nodes showed at time 0."""
+
+    def _connect(self, nodes: Mapping[str, Node], timers: Time) -> None:
+        """Make the clients, the services and the router."""
+        test = self._setting.test
+        self._options = options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
+        self._patience = nanoseconds(options["startup"])
+        self._availability = options["availability"]
+        self._names = tuple(nodes)
+        topology = TOPOLOGIES[options["topology"]](self._names)
+
+        def setup(name: str) -> Sequence[Body]:
+            init = {"type": "init", "node_id": name, "node_ids": list(self._names)}
+            told = {"type": "topology", "topology": {one: list(others) for one, others in topology.items()}}
+            return [init, told] if test.workload == "broadcast" else [init]
+
+        self._nodes = nodes
+        self._answers = Answers(test.workload)
+        self._keys = keys_in_messages(test)
+        self._reports = RuntimeEventQueue()
+        self._router = router = Router(
+            self._nodes,
+            test.clients,
+            services({name: stream(test.seed, "service", name) for name in NAMES}),
+            answers=self._answers,
+            setup=setup,
+            slowest=nanoseconds(options["latency"]),
+            root=derive(test.seed, "network"),
+            timers=timers,
+            reports=self._reports,
+            trace=self._setting.logs is not None,
+        )
+        self._clients = tuple(router.clients.values())
+
+    def _offer(self, levers: FaultPrimitives) -> None:
+        """Make the injector of faults."""
+        setting = self._setting
+        self._injector = self._router.injector = FaultInjector(
+            levers,
+            self._reports,
+            groups=setting.deployment.groups,
+            clients=tuple(self._router.clients),
+            model=setting.system.fault_model,
+            seed=setting.test.seed,
+            beyond_tolerance=setting.test.beyond_tolerance,
+        )
+
+    def __enter__(self) -> Self:
+        try:
+            self._start()
+            self._router.spoke = -1
+        except BaseException as error:
+            self.close()
+            self._explain(error)
+            raise
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        if error is None:
+            logs = {name: node.log for name, node in self._nodes.items()}
+            self._silent = tuple(self._router.silence.sentences(logs))
+        self.close()
+        self._explain(error)
+
+    @property
+    def now(self) -> int:
+        return self._router.now
+
+    def _listen(self, count: PacketCount) -> None:
+        count.servers, self._router.packet_count = self._nodes, count
+
+    def _heal(self) -> None:
+        self._look_for_silence()
+        super()._heal()
+        self._healing = True
+
+    def advance(self, until: int | None) -> list[RuntimeEvent]:
+        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
+
+        Returns its reports, or [] if there are none up to `until`. Raises ContractError for what is no message.
+        """
+        if self._healing and not self._reports:
+            self._wait_until_ready()
+            self._healing = False
+            self._reports.append(Healed())
+        while not self._reports and self._step(until):
+            pass
+        return self._reports.take()
+
+    def record(self) -> RuntimeRecord:
+        """The trace has the messages in the order in which they were delivered, dropped or kept back."""
+        asked, messages = self._answers.servers, self._router.trace or ()
+        return RuntimeRecord(
+            effects=self.effects,
+            facts=self._facts(),
+            warnings=(*self._answers.warnings.values(), *self._silent),
+            servers=ServerRecord(names=tuple(sorted(set(asked.values()))), asked=asked, roles=(), logs=()),
+            trace=RuntimeLog(events=lambda: messages, keys=self._keys),
+        )
+
+    def _facts(self) -> tuple[tuple[str, str], ...]:
+        """When it began, how many messages there were, how many operations were ok, and how soon all knew."""
+        router, answers = self._router, self._answers
+        each = router.between / answers.invoked if answers.invoked else 0.0
+        everywhere = answers.everywhere.sentence if answers.everywhere else ""
+        return (
+            (
+                "messages",
+                f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} per operation",
+            ),
+            ("began", f"{self._beginning()} on the nodes' clocks, shown here as 0 s"),
+            ("answered", f"{answers.ok:,} of {answers.invoked:,} operations ok: {answers.available:.2%}"),
+            *((("spread", everywhere),) if everywhere else ()),
+        )
+
+    def findings(self) -> tuple[Finding, ...]:
+        """A finding if fewer operations were ok than the option `availability` asks for."""
+        wanted = 1.0 if self._availability == "total" else float(self._availability)
+        if self._answers.available >= wanted:
+            return ()
+        missing = f"{self._answers.ok:,} of {self._answers.invoked:,} operations were ok, not {wanted:.2%}"
+        return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
+
+    def _look_for_silence(self) -> None:
+        """Partitions are moot where no node had anything to say to another one from the first of them on."""
+        cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
+        silent = all(self._router.spoke < (cut.started or 0) for cut in cuts)
+        for cut in cuts:
+            cut.moot = silent
+
+    def _directory(self, name: str) -> Path:
+        """Make the working directory of a node."""
+        directory = self._workspace.path / name
+        directory.mkdir()
+        for folder in folders_of(self._command):
+            (directory / folder.name).symlink_to(folder)
+        return directory
+
+    def _log(self, name: str) -> Path:
+        return (self._setting.logs or self._workspace.path) / f"{name}.log"
+
+    def _wait_until_ready(self) -> None:
+        """Carry messages until all nodes are set up."""
+        end = self.now + self._patience
+        while waiting := [node for node in self._nodes.values() if node.up and not node.ready]:
+            if self.now >= end:
+                node = waiting[0]
+                raise ContractError(
+                    f"{node.name} did not respond to {node.missing} within {self._patience / SECOND:g} s (raise the "
+                    f"limit with -o startup=TIME): {cause_of(node.log)}"
+                )
+            self._step(end)

@@ -1,0 +1,85 @@
+"""Programs that speak Maelstrom's protocol under the tracer, in virtual time."""
+
+from datetime import UTC, datetime
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.support.interrupts import INTERRUPTS
+from splitbrain.support.units import SECOND
+
+from ..assertions.collector import Collector
+from ..kind import RuntimeConfig
+from ..runtime import RuntimeRecord
+from ..tracer.assertion_files import traced_files
+from ..tracer.simulation import Simulation, require_tracer
+from .command import advice_to_build
+from .flood import FloodLimit
+from .runtime import MaelstromRuntime
+from .traced_nodes import TracedNodes
+
+
+class VirtualTimeWorld(MaelstromRuntime):
+    """Time jumps from one event to the next, and the seed decides everything. Raises UsageError without a tracer."""
+
+    def __init__(self, setting: RuntimeConfig) -> None:
+        require_tracer()
+        super().__init__(setting)
+        self._simulation = simulation = Simulation(
+            self._workspace.path, setting.test.seed, setting.test.date, setting.test.rules
+        )
+        logs = {name: self._log(name) for name in setting.deployment.servers}
+        self._assertions = Collector(lambda: simulation.now)
+        rules = setting.test.rules
+        files = {name: traced_files(name, simulation, rules, self._assertions.deliver_from(name)) for name in logs}
+        self._traced = traced = TracedNodes(self._command, logs, simulation, files)
+        self._connect(traced.seen, simulation.timers)
+        self._offer(
+            FaultPrimitives(
+                simulation.timers,
+                traced,
+                self._router.links,
+                clocks=traced,
+                disks=traced,
+                writes=traced,
+                simulator=simulation,
+            )
+        )
+        traced.router = self._router
+        simulation.fire, simulation.at_point = self._injector.fire_at_disk, self._injector.at_point
+        self._router.flood = FloodLimit(int(self._options["flood"]))
+
+    @INTERRUPTS.held()
+    def close(self) -> None:
+        self._simulation.close()
+        for node in self._traced.seen.values():
+            node.assertions.end(0)
+        self._workspace.close()
+
+    def record(self) -> RuntimeRecord:
+        """The warnings name what was not simulated. The hash is of all that the nodes have written, and when."""
+        seen, digest = super().record(), self._traced.digest.hexdigest()
+        trace = replace(seen.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
+        trace = replace(trace, calls=self._simulation.calls, files_read=self._simulation.files_read)
+        warnings = [*seen.warnings, *self._simulation.warnings]
+        if advice := advice_to_build(self._command):
+            warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
+        points = self._injector.points
+        seen = replace(seen, moments=points.moments, file_operations=points.operations)
+        return self._assertions.added_to(replace(seen, trace=trace, warnings=tuple(warnings)), self.now)
+
+    def _start(self) -> None:
+        for name in self._traced.seen:
+            self._directory(name)
+            self._traced.start(name)
+        try:
+            self._wait_until_ready()
+        except ContractError as error:
+            raise ContractError("; ".join((str(error), *self._simulation.remarks))) from None
+
+    def _step(self, until: int | None) -> bool:
+        return self._simulation.step(until)
+
+    def _beginning(self) -> str:
+        return f"{datetime.fromtimestamp(self._simulation.epoch // SECOND, UTC):%Y-%m-%d %H:%M:%S} UTC"

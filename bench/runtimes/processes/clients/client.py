@@ -1,0 +1,151 @@
+"""A client of a database, as the bench sees it: it hands one operation at a time to its worker."""
+
+import pickle
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from msgspec.structs import astuple
+
+from splitbrain.errors import ContractError, SplitbrainError
+from splitbrain.histories.event import Invocation
+from splitbrain.support.tracebacks import is_mistake
+from splitbrain.systems.database import Site
+
+from ...actions import Completed
+from ...file_limit import out_of_files
+from ..recorder import Recorder
+from ..timers import Timers
+from .cancellation import Recall
+from .launcher import Launcher, Worker, error_of
+from .mailbox import Mailbox
+from .session import ProgramExited
+from .worker import Order, Raised, Sending, WorkerLocation, packed
+
+
+class Client:
+    """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`.
+
+    With `timers`, a worker may outlive the timeout of its operation. The next operation then waits for its `Recall`.
+    """
+
+    _open: int | None
+    """The number of the operation that the worker has not answered yet."""
+    _recall: Recall | None
+    _waiting: Invocation | None
+    """The operation that was invoked during the recall."""
+    _site: Site | None
+    _server: str
+    _renew: bool
+
+    def __init__(
+        self,
+        name: str,
+        launcher: Launcher,
+        place: WorkerLocation,
+        contact: Callable[[], Site],
+        mailbox: Mailbox[Any],
+        recorder: Recorder,
+        timers: Timers | None = None,
+    ) -> None:
+        self.name = name
+        self._launcher = launcher
+        self._place = place
+        self._contact = contact
+        self._mailbox = mailbox
+        self._recorder = recorder
+        self._timers = timers
+        self._start()
+
+    def invoke(self, op: Invocation) -> None:
+        """Carry out an operation."""
+        if self._recall is not None:
+            self._waiting = op
+            self._recorder.sent(op.operation, "")
+            return
+        if self._worker.line.closed:  # the worker has died
+            self._start()
+        site = self._contact()
+        order: Order = astuple(op), None if site is self._site else packed(site), self._renew
+        self._open, self._site, self._renew = op.operation, site, False
+        self._recorder.sent(op.operation, self._server)
+        with suppress(OSError):  # `_read` reports the end of the worker
+            self._worker.line.send_bytes(pickle.dumps(order))
+
+    def discard(self) -> None:
+        """Give up the open operation, and recall or replace its worker. One that has answered keeps its driver."""
+        if self._open is None:
+            return
+        if self._timers is not None and self._recall is None:
+            self._recall = Recall(self._worker, self._mailbox, self._timers, self._end_recall)
+        else:
+            self._end_worker()
+            self._start()
+
+    def reconnect(self) -> None:
+        """Use a new connection from the next operation on."""
+        self._renew = True
+
+    def close(self) -> None:
+        """End it. An idle worker closes its connection first."""
+        self._end_worker()
+
+    def _end_recall(self, is_idle: bool) -> None:
+        waiting = self._waiting
+        if is_idle:
+            self._mailbox.forget(self._worker.line)
+            self._take(self._worker)
+        else:
+            self._end_worker()
+            self._start()
+        if waiting is not None:
+            self.invoke(waiting)
+
+    def _end_worker(self) -> None:
+        if self._recall is not None:
+            self._recall.cancel()
+        line = self._worker.line
+        if not line.closed:
+            self._mailbox.forget(line)
+            (line.close if self._open is None else self._worker.end)()
+
+    def _start(self) -> None:
+        self._take(self._launcher.start(self._place))
+
+    def _take(self, worker: Worker) -> None:
+        self._worker, self._recall, self._waiting = worker, None, None
+        self._open, self._site, self._server, self._renew = None, None, "", False
+        self._mailbox.watch(self._worker.line, self._read)
+
+    def _read(self) -> None:
+        try:
+            answer = self._worker.line.recv()
+        except (EOFError, OSError):
+            self._end_worker()
+            self._recorder.died(self.name)
+            if self._open is not None:
+                self._mailbox.add(Completed(self._open, "info", error="the client's process has ended"))
+                self._open = None
+            return
+        if isinstance(answer, Raised):
+            self._mailbox.add(self._explained(error_of(answer)))
+        elif isinstance(answer, ProgramExited):
+            self._recorder.program_exited(self.name, answer.description)
+        elif isinstance(answer, Sending) and self._open is not None:
+            self._server = answer.server
+            self._recorder.sent(self._open, self._server)
+        elif self._open is not None:
+            outcome, output, error, self._server, span, exchanges = answer
+            self._recorder.sent(self._open, self._server)
+            self._recorder.timed(self._open, *span)
+            self._mailbox.add(Completed(self._open, outcome, output, error, exchanges))
+            self._open = None
+
+    def _explained(self, error: BaseException) -> BaseException:
+        if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
+            return error
+        advice = "raise Unknown if the operation may have taken effect, or list the exception class in `unknown`"
+        said = f"client {self.name}: {type(error).__name__}: {error}"
+        explained = ContractError(said if is_mistake(error) else f"{said}; {advice}")
+        explained.__cause__ = error
+        return explained

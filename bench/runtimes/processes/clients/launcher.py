@@ -1,0 +1,233 @@
+"""Starts and ends the workers in which an adapter talks to servers (worker.py)."""
+
+import os
+import pickle
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from multiprocessing.connection import Connection
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
+
+import cloudpickle  # type: ignore[import-untyped]
+
+from splitbrain.errors import ContractError, WorldError
+from splitbrain.systems.database import Site
+
+from ..launch import search_path
+from . import worker
+from .pipe import MessagePipe
+from .session import ADVICE, Session
+from .worker import Adapter, Call, Interrupt, Raised, WorkerLocation
+
+T = TypeVar("T")
+
+GRACE: Final = 10.0
+"""Seconds that a call may take longer than its site allows, before its worker is ended."""
+PRELOADED: Final = ("splitbrain.bench.runtimes.processes.shims.seccomp", "encodings.idna")
+"""The modules that a worker would otherwise import before its first connection.
+
+A timeout replaces the worker, and the new worker starts within the timeout of the next operation. On a busy machine
+a slow start therefore causes another timeout, and the client may never reach a server again.
+"""
+
+
+class Worker(NamedTuple):
+    """The line to a worker. `end` ends the worker, whatever it is doing, and closes the line.
+
+    `interrupt` wakes a traced worker from the wait for its driver.
+    """
+
+    line: MessagePipe
+    end: Callable[[], None]
+    interrupt: Callable[[], None] = lambda: None
+
+
+class Launcher(Protocol):
+    def start(self, place: WorkerLocation) -> Worker:
+        """A new worker. Requests wait in its line until it runs. Any thread may call this."""
+
+    def close(self) -> None:
+        """End all workers."""
+
+
+class LauncherProcess(Protocol):
+    """The process that forks workers (worker.py:launch), with its sockets for requests and for descriptors."""
+
+    control: MessagePipe
+    descriptors: socket.socket
+
+    def line(self, end: socket.socket) -> MessagePipe:
+        """The line to a worker that gets the other end of this socket."""
+
+    def wait(self) -> None:
+        """Wait for the end of the process, whose sockets are closed."""
+
+
+def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter], variables: Mapping[str, str] = {}) -> Launcher:
+    """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there.
+
+    Workers that are processes have the `variables` in their environment.
+    """
+    return Threads(adapter) if adapter.database.shares_memory else Processes(_Child(variables), adapter, *by_name)
+
+
+class _Child:
+    """The launcher as an ordinary child of the bench."""
+
+    def __init__(self, variables: Mapping[str, str]) -> None:
+        (control, its_control), (self.descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
+        self.control = self.line(control)
+        program = f"import {', '.join(PRELOADED)}; from {worker.__name__} import main; main()"
+        with its_control, its_descriptors:
+            inherited = [its_control.fileno(), its_descriptors.fileno()]
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-u", "-c", program, *map(str, inherited)],
+                stdin=subprocess.DEVNULL,
+                pass_fds=inherited,
+                start_new_session=True,
+                env={**os.environ, **variables, "PYTHONPATH": search_path()},
+            )
+
+    def line(self, end: socket.socket) -> MessagePipe:
+        return Connection(end.detach())
+
+    def wait(self) -> None:
+        try:
+            self._process.wait(GRACE)
+        except subprocess.TimeoutExpired:  # it still loads the adapter
+            self._process.kill()
+            self._process.wait()
+
+
+class Processes:
+    """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
+
+    def __init__(self, process: LauncherProcess, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
+        self._numbers = count()
+        self._lock = threading.Lock()
+        self._process = process
+        self._control, self._descriptors = process.control, process.descriptors
+        try:
+            problem = self._load(partial(Adapter, *adapter))
+            if problem and all(map(self._load, by_name)):
+                raise ContractError(f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {ADVICE}")
+        except BaseException:
+            self.close()
+            raise
+
+    def start(self, place: WorkerLocation) -> Worker:
+        ours, its = socket.socketpair()
+        with ours, its, self._lock:
+            number = next(self._numbers)
+            try:
+                self._control.send((number, place))
+                socket.send_fds(self._descriptors, [b"."], [its.fileno()])
+            except OSError:
+                raise WorldError("the client launcher process exited") from None
+            line = self._process.line(ours)
+        return Worker(line, partial(self._end, number, line), partial(self._request, Interrupt(number)))
+
+    def close(self) -> None:
+        with self._lock:
+            self._control.close()
+            self._descriptors.close()
+        self._process.wait()
+
+    def _load(self, adapter: Callable[[], Adapter]) -> str:
+        """Have the launcher load the adapter. Returns why it cannot."""
+        try:
+            self._control.send_bytes(cloudpickle.dumps(adapter))
+            return str(self._control.recv())
+        except Exception as error:
+            return str(error) or "the process has ended"
+
+    def _end(self, number: int, line: MessagePipe) -> None:
+        self._request(number)
+        line.close()
+
+    def _request(self, request: int | Interrupt) -> None:
+        with self._lock, suppress(OSError):  # all workers have ended
+            self._control.send(request)
+
+
+class Threads:
+    """Workers are threads of the bench. One is ended by closing its connection, which its driver may not notice."""
+
+    def __init__(self, adapter: Adapter) -> None:
+        self._adapter = adapter
+        self._sessions: dict[MessagePipe, Session] = {}
+
+    def start(self, place: WorkerLocation) -> Worker:
+        ours, its = (Connection(end.detach()) for end in socket.socketpair())
+        threading.Thread(target=self._serve, args=(place, ours, its), daemon=True).start()
+        return Worker(ours, partial(self._end, ours))
+
+    def close(self) -> None:
+        """Threads end with their lines."""
+
+    def _serve(self, place: WorkerLocation, ours: MessagePipe, its: Connection) -> None:
+        with its:
+            try:
+                worker.move(place)
+                worker.serve(self._adapter, its, partial(self._sessions.__setitem__, ours))
+            except WorldError as error:
+                worker.refuse(its, error)
+
+    def _end(self, line: MessagePipe) -> None:
+        line.close()
+        if session := self._sessions.pop(line, None):
+            with suppress(Exception):
+                session.disconnect()
+
+
+class Caller:
+    """Calls functions with the database in a worker at one place. For one thread."""
+
+    def __init__(self, launcher: Launcher, place: WorkerLocation) -> None:
+        self._start = partial(launcher.start, place)
+        self._worker: Worker | None = None
+        self._pickled: dict[Callable[..., Any], tuple[Site, bytes]] = {}
+        """The last call of each function with one site. To pickle a site takes longer than many calls do."""
+
+    def __call__(self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
+        """`function(database, *sites)`. Raises its errors, declared ones as Refused or Unknown; OSError if it hangs."""
+        first = sites[0][0] if isinstance(sites[0], list) else sites[0]
+        self._worker = self._worker or self._start()
+        compares = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
+        seconds = (2 if compares else 1) * first.timeout + GRACE
+        try:
+            self._worker.line.send_bytes(self._message(function, sites))
+            if not self._worker.line.poll(seconds):
+                raise TimeoutError(f"the adapter has not returned within {seconds:g} s")
+            answer: Any = self._worker.line.recv()
+        except (EOFError, OSError) as error:
+            self.close()
+            raise OSError(str(error) or "the adapter's process has ended") from None
+        if isinstance(answer, Raised):
+            raise error_of(answer)
+        result: T = answer
+        return result
+
+    def close(self) -> None:
+        ended, self._worker = self._worker, None
+        if ended is not None:
+            ended.end()
+
+    def _message(self, function: Callable[..., Any], sites: Sequence[Site | list[Site]]) -> bytes:
+        site, message = self._pickled.get(function, (None, b""))
+        if site is not sites[0] or sites[1:]:
+            packed = [[*map(worker.packed, each)] if isinstance(each, list) else worker.packed(each) for each in sites]
+            message = pickle.dumps(Call(function, packed))
+            if isinstance(sites[0], Site) and not sites[1:]:
+                self._pickled[function] = sites[0], message
+        return message
+
+
+def error_of(raised: Raised) -> BaseException:
+    """The error with the traceback that it had in the worker."""
+    return raised.error.with_traceback(raised.trace.as_traceback())

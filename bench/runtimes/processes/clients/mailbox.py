@@ -1,0 +1,62 @@
+"""Lets the main loop wait for the answers of workers and for the events of other threads at once."""
+
+import select
+import selectors
+import socket
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Generic, TypeVar
+
+from .pipe import MessagePipe
+
+T = TypeVar("T")
+
+
+class Mailbox(Generic[T]):
+    """A queue of events. Any thread may `put`; all else is for the thread that waits."""
+
+    def __init__(self) -> None:
+        self._events: deque[T] = deque()
+        self._bell, self._ear = socket.socketpair()
+        self._bell.setblocking(False)
+        self._selector = selectors.DefaultSelector()
+        self._selector.register(self._ear, selectors.EVENT_READ, lambda: self._ear.recv(4096))
+
+    def __len__(self) -> int:
+        return len(self._events)
+
+    def put(self, event: T) -> None:
+        self._events.append(event)
+        with suppress(OSError):  # it rings already, or the run is over
+            self._bell.send(b".")
+
+    def add(self, event: T) -> None:
+        """`put` for the thread that waits, which needs no waking."""
+        self._events.append(event)
+
+    def watch(self, line: MessagePipe, read: Callable[[], None]) -> None:
+        """Call `read` during `get` whenever the line has data."""
+        self._selector.register(line, selectors.EVENT_READ, read)
+
+    def forget(self, line: MessagePipe) -> None:
+        self._selector.unregister(line)
+
+    def get(self, timeout: float | None) -> T | None:
+        """The next event. None if there is none within that many seconds, and sometimes sooner."""
+        if not self._events:
+            if timeout:  # epoll would round it up to a millisecond, and the gaps in a burst of requests are shorter
+                with suppress(ValueError):  # select cannot watch a descriptor with a high number
+                    select.select([self._selector], [], [], timeout)
+                    timeout = 0
+            for key, _ in self._selector.select(timeout):
+                key.data()
+        return self.take()
+
+    def take(self) -> T | None:
+        """The next event that has come already."""
+        return self._events.popleft() if self._events else None
+
+    def close(self) -> None:
+        for each in (self._selector, self._bell, self._ear):
+            each.close()

@@ -1,0 +1,329 @@
+"""The launcher's process, which loads an adapter and its driver once, and the workers that it forks.
+
+A worker enters the network of its node before any code of the adapter runs. So all its sockets are there, whichever
+thread or language opens them. The launcher starts no thread and never connects, so it is safe to fork.
+"""
+
+import gc
+import os
+import pickle
+import select
+import signal
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from errno import ETIMEDOUT
+from functools import lru_cache
+from multiprocessing.connection import Connection as Line
+from typing import Any, Final, NamedTuple, TypeAlias
+
+from tblib import Traceback
+
+from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.support.loading import resolve
+from splitbrain.systems import database as databases
+from splitbrain.systems.database import Database, Site
+from splitbrain.systems.stores.exchange import Exchange
+
+from ..networks.namespaces import enter
+from ..workspace import die_with
+from .abandonment import has_leftovers, interrupt, on_interrupt
+from .openssl import draw_from_kernel
+from .pipe import LineReader
+from .session import Connector, ProgramExited, Session
+
+FAREWELL: Final = 0.5
+"""Seconds that workers have to close their connections at the end of a run."""
+
+
+class Adapter(NamedTuple):
+    """The code that workers run. Both are the same object, except in a cluster that already runs."""
+
+    connector: Connector
+    database: Database
+
+
+class WorkerLocation(NamedTuple):
+    """Where a worker is."""
+
+    namespaces: Sequence[str] = ()
+    """The files of its namespaces."""
+    interceptor: str = ""
+    """The socket of the interceptor that routes its connections."""
+    address: str = ""
+    """Its address under the tracer."""
+
+
+Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
+"""The fields of an `Invocation`, the site for the next connections if it has changed, and whether to connect anew.
+
+Orders and answers are plain tuples, because pickle takes longer for a class than for all their values.
+"""
+Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
+"""The outcome, the output and the error of an operation, and its server, span and exchanges (`Session`)."""
+
+
+class Call(NamedTuple):
+    """Asks a worker for `function(database, *sites)`. An argument may also be a list of sites."""
+
+    function: Callable[..., Any]
+    sites: Sequence[Any]
+
+
+class Sending(NamedTuple):
+    """The open operation goes to another server than the last one did."""
+
+    server: str
+
+
+class GiveUp(NamedTuple):
+    """The bench waits no longer for the open operation, and asks the worker to drop its connection."""
+
+
+class Idle(NamedTuple):
+    """The answer to `GiveUp` of a worker in which nothing is left of that operation. Other workers give none."""
+
+
+class Interrupt(NamedTuple):
+    """Asks the launcher to wake the worker with this number, which has been sent `GiveUp`."""
+
+    worker: int
+
+
+class Raised(NamedTuple):
+    """An error of the adapter, and its traceback."""
+
+    error: BaseException
+    trace: Traceback
+
+
+def main() -> None:
+    """Serve the bench on the two inherited sockets."""
+    launch(int(sys.argv[1]), int(sys.argv[2]))
+
+
+def call_bench() -> None:
+    """Serve the bench, which listens at the local socket that the argument names. A traced program inherits nothing."""
+    ends = [socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)]
+    for end in ends:
+        end.connect(sys.argv[1])
+    launch(*(end.detach() for end in ends))
+
+
+def launch(requests: int, lines: int) -> None:
+    """Obey the requests on the first socket, until the bench hangs up. The second one brings the lines of workers.
+
+    A request is a function that gives the adapter, the number of a worker to kill, an `Interrupt`, or a new number and
+    a place.
+    """
+    control = Line(requests)
+    workers: dict[int, int] = {}
+    with suppress(EOFError, ConnectionError), socket.socket(fileno=lines) as descriptors:
+        while True:
+            data = control.recv_bytes()
+            try:
+                request = pickle.loads(data)
+                if callable(request):
+                    adapter = request()
+                    gc.freeze()  # A collection before this would leave gaps in pages that each worker then copies.
+                    gc.collect()  # so that workers collect at the same moments, however the modules were found
+                    gc.enable()
+                    control.send("")
+            except Exception as error:
+                control.send(f"{type(error).__name__}: {error}")
+                continue
+            if isinstance(request, int):
+                _kill(workers.pop(request))
+            elif isinstance(request, Interrupt):
+                interrupt(workers[request.worker])
+            elif isinstance(request, tuple):
+                with Line(socket.recv_fds(descriptors, 1, 1)[1][0]) as line:
+                    workers[request[0]] = _fork(adapter, request[1], line, (control, descriptors))
+    _dismiss(workers.values())
+
+
+def serve(
+    adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None, *, is_traced: bool = False
+) -> None:
+    """Answer orders and calls until the line ends. `opened` is given the session."""
+    told, incoming, reader = "", select.poll(), LineReader(line.fileno())
+    incoming.register(line, select.POLLIN)
+
+    def sends_to(server: str) -> None:
+        if incoming.poll(0) or reader.unread:  # the bench has given up the operation, or has hung up
+            raise EOFError
+        if server != told:
+            line.send(Sending(server))
+
+    session = Session(*adapter, sends_to)
+    opened(session)
+    if is_traced:
+        _allow_interrupts(line, reader, session)
+    unpickled = lru_cache(2)(pickle.loads)  # The calls of `ready` and `role` come again and again.
+    with suppress(EOFError, OSError):
+        while True:
+            request = unpickled(reader.next())
+            try:
+                if isinstance(request, Call):
+                    data = pickle.dumps(_call(adapter.database, request))
+                elif isinstance(request, GiveUp):
+                    session.disconnect()
+                    if has_leftovers(line.fileno()):
+                        continue
+                    data, told = pickle.dumps(Idle()), ""
+                else:
+                    data, told = _obey(session, request), session.server
+                    if session.client_exit:
+                        line.send(ProgramExited(session.client_exit))
+            except BaseException as error:
+                data = _portable(error)
+            line.send_bytes(data)
+    with suppress(Exception):
+        session.disconnect()
+
+
+def answer_to(order: Order, session: Session) -> Answer:
+    """Carry out the operation of an order."""
+    (operation, process, f, key, given, time, node), site, renew = order
+    op = Invocation(operation=operation, process=process, f=f, key=key, input=given, time=time, node=node)
+    if site is not None:
+        session.site = _unpacked(site)
+    if renew:
+        session.renew()
+    outcome, output, error = session.carry_out(op)
+    return outcome, output, error, session.server, session.span, session.exchanges
+
+
+def move(place: WorkerLocation) -> None:
+    """Move to the place. With namespaces this must be the only thread. Raises WorldError if the kernel refuses."""
+    try:
+        enter(place.namespaces)
+        if place.address:
+            _ask_tracer_to_move(place.address)
+            draw_from_kernel()
+        if place.interceptor:
+            from ..shims import seccomp  # The simulator does without it.
+
+            seccomp.install(place.interceptor, "connects")
+    except OSError as error:
+        raise WorldError(f"a client cannot enter its network: {error.strerror}") from None
+
+
+def _ask_tracer_to_move(address: str) -> None:
+    """The tracer takes either call for a move. Docker refuses the first before the tracer can see it."""
+    try:
+        socket.sethostname(address)
+    except PermissionError:
+        os.chdir(f"/sys/hosts/{address}")
+
+
+def refuse(line: Line, error: BaseException) -> None:
+    """Answer the first request with this error."""
+    with suppress(EOFError, OSError):
+        line.recv_bytes()
+        line.send_bytes(_portable(error))
+        line.recv_bytes()
+
+
+def dial(address: str, port: int, timeout: float) -> socket.socket:
+    """Connect from where this worker is. The error names the address and the port."""
+    try:
+        return databases.dial(address, port, timeout)
+    except OSError as error:
+        raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
+
+
+def packed(site: Site) -> Site:
+    """The site in a form that can be sent to a worker."""
+    return replace(site, dial=dial, tls=None, options=dict(site.options), settings=dict(site.settings))
+
+
+def _unpacked(site: Site) -> Site:
+    if site.settings.get("tls", "off") == "off":
+        return site
+    return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
+
+
+def _fork(adapter: Adapter, place: WorkerLocation, line: Line, others: Iterable[Line | socket.socket]) -> int:
+    launcher = os.getpid()
+    if pid := os.fork():
+        return pid
+    try:
+        for each in others:
+            each.close()
+        os.set_inheritable(line.fileno(), False)
+        os.setpgid(0, 0)
+        move(place)
+        die_with(launcher)  # after the move, because new credentials cancel it
+        serve(adapter, line, is_traced=bool(place.address))
+    except WorldError as error:
+        refuse(line, error)
+    finally:
+        os._exit(0)
+
+
+def _allow_interrupts(line: Line, reader: LineReader, session: Session) -> None:
+    def is_given_up() -> bool:
+        if not (session.is_busy and (line.poll() or reader.unread)):
+            return False
+        if session.reconnects:  # Its driver would send the operation again.
+            os._exit(0)
+        return True
+
+    on_interrupt(line.fileno(), is_given_up)
+
+
+def _kill(pid: int) -> None:
+    """End a worker and the programs that it has started. Nobody has waited for it yet, so its number is its own."""
+    os.kill(pid, signal.SIGKILL)
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
+
+
+def _dismiss(workers: Iterable[int]) -> None:
+    end = time.monotonic() + FAREWELL
+    for pid in workers:
+        while sys.platform == "linux" and time.monotonic() < end:
+            if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                break
+            time.sleep(0.002)
+        _kill(pid)
+
+
+def _obey(session: Session, order: Order) -> bytes:
+    answer = answer_to(order, session)
+    try:
+        return pickle.dumps(answer)
+    except Exception:
+        _, _, f, *_, node = order[0]
+        what = f"client {node} returned {answer[1]!r:.80} for {f}"
+        raise ContractError(f"{what}: return None, a number, a string, or a list or dictionary of these") from None
+
+
+def _call(database: Database, call: Call) -> Any:
+    sites = ([*map(_unpacked, each)] if isinstance(each, list) else _unpacked(each) for each in call.sites)
+    try:
+        return call.function(database, *sites)
+    except Exception as error:
+        raise database.translated(error).with_traceback(error.__traceback__) from None
+    except BaseException as error:  # Such as SystemExit, which would end a thread of the bench without a word.
+        raise RuntimeError(f"the adapter raised {error!r}").with_traceback(error.__traceback__) from None
+
+
+def _portable(error: BaseException) -> bytes:
+    """Many errors of drivers cannot be pickled, or not be read again."""
+    trace = Traceback(error.__traceback__)
+    try:
+        if type(pickle.loads(data := pickle.dumps(Raised(error, trace))).error) is type(error):
+            return data
+    except Exception:
+        pass
+    bases = (databases.Refused, databases.Unknown, OSError, SplitbrainError)
+    base = next((each for each in bases if isinstance(error, each)), None)
+    return pickle.dumps(Raised(base(str(error)) if base else RuntimeError(f"{type(error).__name__}: {error}"), trace))

@@ -1,0 +1,215 @@
+"""Frames over TCP: four bytes of length, big-endian, and that many bytes.
+
+The node that accepts a connection sends random bytes as a challenge. The first frame that comes back names the sender
+and the receiver, and proves that the sender knows the secret of the run. Every later frame is a message. A wrong proof
+ends the connection, and so does the length of a frame that is too long.
+
+A message is lost if its receiver cannot be reached, or if another node now has the receiver's port.
+"""
+
+import asyncio
+import hmac
+import secrets
+import socket
+import struct
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from ...file_limit import out_of_files
+
+LOOPBACK: Final = "127.0.0.1"
+SocketAddress = tuple[str, int]
+"""The address and the port of a node; port 0: nowhere."""
+
+PATIENCE: Final = 0.5
+"""Seconds after which a connection that nobody answers is tried again."""
+LONGEST: Final = 1 << 28
+"""Bytes that no message reaches."""
+_CHALLENGE: Final = 32
+_LONGEST_HELLO: Final = 1 << 16
+CHALLENGED: Final = 2.0
+"""Seconds after which one is tried again that was answered, but brought no challenge."""
+_TCP_RTO_MAX_MS: Final = 44
+_LENGTH: Final = struct.Struct(">I")
+
+
+class Incoming(asyncio.Protocol):
+    """A connection to node `dst`. Each message is given to `deliver` with the name of the node that it is from."""
+
+    def __init__(
+        self, dst: str, deliver: Callable[[str, bytes], None], connections: "set[Incoming]", secret: bytes
+    ) -> None:
+        self._dst = dst
+        self._secret = secret
+        self._challenge = secrets.token_bytes(_CHALLENGE)
+        self._longest = _LONGEST_HELLO
+        self._deliver = deliver
+        self._connections = connections
+        self._buffer = bytearray()
+        self._src: str | None = None
+        self._transport: asyncio.BaseTransport | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        assert isinstance(transport, asyncio.Transport)
+        self._transport = transport
+        self._connections.add(self)
+        transport.write(self._challenge)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._connections.discard(self)
+
+    def data_received(self, data: bytes) -> None:
+        buffer = self._buffer
+        buffer += data
+        at = 0
+        while len(buffer) - at >= _LENGTH.size:
+            length = _LENGTH.unpack_from(buffer, at)[0]
+            if length >= self._longest:
+                self.close()
+                return
+            end = at + _LENGTH.size + length
+            if end > len(buffer):
+                break
+            frame = bytes(buffer[at + _LENGTH.size : end])
+            at = end
+            if self._src is not None:
+                self._deliver(self._src, frame)
+                continue
+            self._src = self._sender(frame)
+            if self._src is None:
+                self.close()
+                return
+            self._longest = LONGEST
+        del buffer[:at]
+
+    def _sender(self, hello: bytes) -> str | None:
+        """Who says this; None if that is not proved, or if another node is meant."""
+        try:
+            src, dst, proof = msgspec.msgpack.decode(hello, type=tuple[str, str, bytes])
+        except msgspec.MsgspecError:
+            return None
+        proved = hmac.compare_digest(proof, proof_of(self._secret, self._challenge, src, dst))
+        return src if proved and dst == self._dst else None
+
+    def close(self) -> None:
+        """End the connection."""
+        if self._transport is not None:
+            self._transport.close()
+            self._buffer.clear()
+
+
+class Outgoing(asyncio.Protocol):
+    """The way from one node to another. The connection is made when it is needed."""
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        src: str,
+        dst: str,
+        new_socket: Callable[[], socket.socket],
+        secret: bytes,
+    ) -> None:
+        self._loop = loop
+        self._src, self._dst, self._secret = src, dst, secret
+        self._place: SocketAddress = ("", 0)
+        self._new_socket = new_socket
+        self._transport: asyncio.Transport | None = None
+        self._connecting: asyncio.Task[None] | None = None
+        self._waiting: list[bytes] = []
+
+    def goes_to(self, place: SocketAddress) -> None:
+        """Connect to this place from now on: the other node listens there."""
+        if place != self._place:
+            self.close()
+            self._place = place
+
+    def send(self, data: bytes) -> None:
+        """Send a message, or lose it."""
+        frame = _framed(data)
+        if self._transport is not None and not self._transport.is_closing():
+            self._transport.write(frame)
+        elif self._place[1]:
+            self._waiting.append(frame)
+            if self._connecting is None:
+                self._connecting = self._loop.create_task(self._connect(self._place))
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._transport = None
+
+    def close(self) -> None:
+        """End the connection, and lose what has not left."""
+        if self._connecting is not None:
+            self._connecting.cancel()
+            self._connecting = None
+        if self._transport is not None:
+            self._transport.abort()
+            self._transport = None
+        self._waiting.clear()
+
+    async def _connect(self, place: SocketAddress) -> None:
+        try:
+            end, hello = await self._reach(place)
+            self._transport, _ = await self._loop.create_connection(lambda: self, sock=end)
+            self._transport.write(b"".join((_framed(hello), *self._waiting)))
+        except OSError as error:
+            # Mostly nobody is there: the messages are lost, as messages are.
+            if out_of_files(error):
+                self._loop.call_exception_handler({"message": "no connection", "exception": error})
+        self._waiting.clear()
+        self._connecting = None
+
+    async def _reach(self, place: SocketAddress) -> tuple[socket.socket, bytes]:
+        """A connected socket, and what is to be said first.
+
+        While nobody answers, neither yes nor no, messages wait as they do in one.
+        """
+        while True:
+            end = self._new_socket()
+            end.setblocking(False)
+            try:
+                async with asyncio.timeout(PATIENCE):
+                    await self._loop.sock_connect(end, place)
+                async with asyncio.timeout(CHALLENGED):
+                    challenge = await self._challenge(end)
+            except TimeoutError as error:
+                end.close()
+                if error.errno is not None:
+                    raise
+            except BaseException:
+                end.close()
+                raise
+            else:
+                proof = proof_of(self._secret, challenge, self._src, self._dst)
+                return end, msgspec.msgpack.encode((self._src, self._dst, proof))
+
+    async def _challenge(self, end: socket.socket) -> bytes:
+        challenge = b""
+        while len(challenge) < _CHALLENGE:
+            data = await self._loop.sock_recv(end, _CHALLENGE - len(challenge))
+            if not data:
+                raise ConnectionResetError
+            challenge += data
+        return challenge
+
+
+def proof_of(secret: bytes, challenge: bytes, src: str, dst: str) -> bytes:
+    """What only who knows the secret can answer to this challenge, for a connection from one node to another."""
+    return hmac.digest(secret, msgspec.msgpack.encode((challenge, src, dst)), "sha256")
+
+
+def new_socket(kind: int = socket.SOCK_STREAM) -> socket.socket:
+    """A socket where this process is, for TCP or for UDP.
+
+    TCP tries again within a second, where that can be asked for (Linux 6.15).
+    """
+    made = socket.socket(socket.AF_INET, kind)
+    with suppress(OSError):
+        made.setsockopt(socket.IPPROTO_TCP, _TCP_RTO_MAX_MS, 1000)
+    return made
+
+
+def _framed(data: bytes) -> bytes:
+    return _LENGTH.pack(len(data)) + data

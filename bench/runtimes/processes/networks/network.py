@@ -1,0 +1,317 @@
+"""The network that connects the nodes of the local world: the loopback interface, proxies, or namespaces."""
+
+import shutil
+import socket
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Final, Protocol
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+
+from ....definition.network_names import CARRIED
+from ...permission_hints import namespace_remedy, proxy_remedy
+from .framing import LOOPBACK, SocketAddress, new_socket
+from .helper_client import Between
+from .link import FaultyNetwork
+from .nft import TABLES
+from .proxy_probe import proxy_obstacle
+
+
+@dataclass(frozen=True)
+class NetworkKind:
+    """A kind of network of namespaces: what it needs, and what stands between the nodes.
+
+    `tools` are the programs that must be here, `probe` a command for a shell in a namespace that must succeed, `module`
+    what the process between the nodes runs.
+    """
+
+    name: str
+    tools: Sequence[str]
+    packages: str
+    probe: str
+    module: str
+
+
+SWITCHED: Final = NetworkKind(
+    name="namespaces",
+    tools=("ip", "unshare", "nsenter"),
+    packages="iproute2, util-linux",
+    probe="ip link add one type veth peer name two",
+    module=f"{__package__}.switch",
+)
+BRIDGED: Final = NetworkKind(
+    name="nftables",
+    tools=("ip", "unshare", "nsenter", "nft"),
+    packages="iproute2, util-linux, nftables",
+    probe=f"{SWITCHED.probe} && ip link add three type bridge && nft '{TABLES}'",
+    module=f"{__package__}.bridge",
+)
+KINDS: Final = {kind.name: kind for kind in (SWITCHED, BRIDGED)}
+BEST: Final = ("namespaces", "nftables", "loopback")
+"""What `auto` stands for: the first of them that works here."""
+BEST_EXTERNAL: Final = ("namespaces", "nftables", "proxies", "loopback")
+"""The same for external servers, which cannot be partitioned on the loopback interface."""
+WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--map-root-user", "--net"))
+"""How to come to a namespace: as root, or as anybody where the kernel allows that."""
+
+
+class Network(FaultyNetwork, Protocol):
+    """Where nodes are, in a network of this machine or of hosts.
+
+    `wire` are the families of faults that it carries out itself, packet by packet. Those of other families that act
+    between nodes are carried out by the nodes, message by message.
+    """
+
+    wire: frozenset[Family]
+
+    def prefix(self, node: str) -> Sequence[str]:
+        """What to put before a command so that it runs where the node is."""
+        ...
+
+    def address(self, node: str) -> str:
+        """The address of a node."""
+        ...
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        """The address and port at which `src` reaches `dst`, which listens at `place`."""
+        ...
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        """A socket there, for TCP or for UDP, for a node that lives in the bench's own process."""
+        ...
+
+    def carries(self, src: str, dst: str) -> bool:
+        """Whether this network carries out the faults in `wire` between these two nodes."""
+        ...
+
+
+class Loopback:
+    """The loopback interface of this machine. It carries out no faults."""
+
+    wire = CARRIED["loopback"]
+
+    def prefix(self, node: str) -> Sequence[str]:
+        return ()
+
+    def address(self, node: str) -> str:
+        return LOOPBACK
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        return place
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        return new_socket(kind)
+
+    def carries(self, src: str, dst: str) -> bool:
+        return False
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        raise NotImplementedError("the loopback interface cannot be cut")
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        raise NotImplementedError("the loopback interface cannot be disturbed")
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        pass
+
+    def take_counts(self) -> Mapping[int, int]:
+        return {}
+
+    def close(self) -> None:
+        pass
+
+
+class Namespaces:
+    """A namespace for each node, and a process between them, of one of KINDS.
+
+    As root, or in a namespace of users where the kernel allows that. `own` is told the number of the one process that
+    all depends on. Faults of packets draw from `seed`, and all packets that are delivered are written to `capture`,
+    where the kind of network can do so. Raises UsageError if this machine cannot do it.
+    """
+
+    def __init__(
+        self,
+        nodes: Sequence[str],
+        own: Callable[[int], None],
+        seed: int = 0,
+        capture: Path | None = None,
+        kind: NetworkKind = SWITCHED,
+    ) -> None:
+        self.wire = CARRIED[kind.name]
+        self._way, reason = _way_in(kind)
+        if reason:
+            raise _unavailable(kind.name, reason, external=False)
+        file = None if capture is None else str(capture.absolute())
+        self._between = Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file)
+        self._places: dict[str, tuple[str, str]] = self._between.ready
+
+    def prefix(self, node: str) -> Sequence[str]:
+        users = ["--preserve-credentials", f"--user=/proc/{self._between.process.pid}/ns/user"]
+        users = users if "--user" in self._way else []
+        return ("nsenter", *users, f"--net={self._places[node][1]}", "--")
+
+    def files(self, node: str) -> Sequence[str]:
+        """The files of the namespaces that a process enters, in this order, to be where the node is."""
+        users = [f"/proc/{self._between.process.pid}/ns/user"] if "--user" in self._way else []
+        return (*users, self._places[node][1])
+
+    def address(self, node: str) -> str:
+        return self._places[node][0]
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        return place
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        return self._between.new_socket(node, kind)
+
+    def carries(self, src: str, dst: str) -> bool:
+        return True
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        self._between.ask("cut", src, dst, unit)
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        self._between.ask("disturb", src, dst, fault)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        self._between.ask("mend", src, dst, unit)
+
+    def take_counts(self) -> Mapping[int, int]:
+        counts: dict[int, int] = self._between.ask("take_counts")
+        return counts
+
+    def close(self) -> None:
+        self._between.close()
+
+
+class Proxies:
+    """The loopback interface, and a proxy for each direction between two nodes (proxies.py). Needs no privileges.
+
+    `own` is told the number of the proxies' process; faults draw from `seed`.
+    """
+
+    wire = CARRIED["proxies"]
+
+    def __init__(self, nodes: Sequence[str], own: Callable[[int], None], seed: int = 0) -> None:
+        self._between = Between("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed)
+        self._ports: dict[tuple[str, str], int] = self._between.ready
+        self._targets: dict[str, SocketAddress] = {}
+        self._relays: dict[tuple[str, SocketAddress], SocketAddress] = {}
+
+    def relay(self, src: str, addresses: Mapping[str, str], place: SocketAddress) -> SocketAddress:
+        """Where `src` connects in order to reach a place. That is a proxy if the place is at another server."""
+        dst = next((name for name, address in addresses.items() if address == place[0]), src)
+        if dst == src or not src:
+            return place
+        if (src, place) not in self._relays:
+            self._relays[src, place] = self._between.ask("relay", src, dst, place)
+        return self._relays[src, place]
+
+    def prefix(self, node: str) -> Sequence[str]:
+        return ()
+
+    def address(self, node: str) -> str:
+        return LOOPBACK
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        if src == dst or not place[1]:
+            return place
+        if self._targets.get(dst) != place:
+            self._targets[dst] = place
+            self._between.ask("target", dst, place)
+        return LOOPBACK, self._ports[src, dst]
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        return new_socket(kind)
+
+    def carries(self, src: str, dst: str) -> bool:
+        return True
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        self._between.ask("cut", src, dst, unit)
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        self._between.ask("disturb", src, dst, fault)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        self._between.ask("mend", src, dst, unit)
+
+    def take_counts(self) -> Mapping[int, int]:
+        counts: dict[int, int] = self._between.ask("take_counts")
+        return counts
+
+    def close(self) -> None:
+        self._between.close()
+
+
+def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
+    """What this machine lacks for the network of that name, in one line; "" if nothing.
+
+    Python nodes connect to their proxies directly, but the connections of `external` servers must be redirected.
+    """
+    if name == "proxies" and external:
+        return proxy_obstacle()
+    return _way_in(KINDS[name])[1] if name in KINDS else ""
+
+
+def best(*, external: bool = False) -> str:
+    """The name of the best network that this machine can have, as is found by trying."""
+    return next(name for name in (BEST_EXTERNAL if external else BEST) if not missing(name, external=external))
+
+
+def enabling_step(name: str) -> str:
+    """Return the step that makes a `missing` network available, as a clause."""
+    if name == "proxies":
+        return proxy_remedy()
+    kind = KINDS[name]
+    if not all(map(shutil.which, kind.tools)):
+        return f"install {kind.packages}"
+    has_namespaces = any(_probe(*way, "true").returncode == 0 for way in WAYS)
+    return "use a kernel with veth, bridge and nftables support" if has_namespaces else namespace_remedy()
+
+
+def require_for_external_servers(name: str) -> None:
+    """Raises UsageError if this machine cannot connect external servers with this network."""
+    if reason := missing(name, external=True):
+        raise _unavailable(name, reason, external=True)
+
+
+def network_of(
+    name: str, nodes: Sequence[str], own: Callable[[int], None], seed: int = 0, capture: Path | None = None
+) -> Network:
+    """The network of that name, one of NETWORKS, ready for these nodes. See `Namespaces` for the rest."""
+    if name in KINDS:
+        return Namespaces(nodes, own, seed, capture, KINDS[name])
+    return Proxies(nodes, own, seed) if name == "proxies" else Loopback()
+
+
+def _unavailable(name: str, reason: str, *, external: bool) -> UsageError:
+    other = best(external=external)
+    limit = ", which has no partitions" if external and other == "loopback" else ""
+    advice = f"{enabling_step(name)}; or use --network {other}{limit}"
+    return UsageError(f"--network {name} is unavailable: {reason}: {advice}")
+
+
+def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
+    """The first of WAYS that works here, and "", or why none does."""
+    absent = [tool for tool in kind.tools if shutil.which(tool) is None]
+    if absent:
+        return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"
+    reason = ""
+    for way in WAYS:
+        done = _probe(*way, "sh", "-c", kind.probe)
+        if done.returncode == 0:
+            return way, ""
+        reason = done.stderr.strip().partition("\n")[0] or f"{way[0]} failed"
+    return (), reason
+
+
+@cache
+def _probe(*command: str) -> subprocess.CompletedProcess[str]:
+    """Run a probe once per process. It creates a namespace, and each `Test` of an external system needs its result."""
+    return subprocess.run(command, capture_output=True, text=True)

@@ -1,0 +1,246 @@
+"""A TCP proxy for each direction between two nodes, on the loopback interface.
+
+    python -m splitbrain.bench.runtimes.processes.networks.proxies FILE_DESCRIPTOR
+
+Each direction has its own port, which leads to the other node. link.py decides what faults do to its packets.
+"""
+
+import asyncio
+import socket
+import struct
+import sys
+import time
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.random_streams import stream
+
+from .framing import LOOPBACK, SocketAddress, new_socket
+from .helper_process import obey, opened
+from .link import CHUNK, Link
+
+DEPTH: Final = 64
+"""How many packets may be under way on a connection, before the sender has to wait."""
+_RESET: Final = struct.pack("ii", 1, 0)
+
+Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class ProxiedLink(Link):
+    """One direction between two nodes, at which the tasks of connections wait."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.target: SocketAddress | None = None
+        self._open = asyncio.Event()
+        self._open.set()
+        self._waiting: list[asyncio.StreamWriter] = []
+        """The connection of each packet that waits at the valve, in the order of arrival."""
+        self._changed = asyncio.Event()
+
+    def cut(self, unit: int) -> None:
+        super().cut(unit)
+        self._open.clear()
+
+    def disturb(self, fault: Fault, random: Random) -> None:
+        super().disturb(fault, random)
+        for connection in self._waiting:
+            self.valve.count(connection, fault.unit)
+        self._wake()
+
+    def mend(self, unit: int, now: int) -> None:
+        super().mend(unit, now)
+        self._wake()
+        if not self.cuts:
+            self._open.set()
+
+    async def opened(self) -> None:
+        """Wait until nothing cuts it."""
+        if self.stops():
+            await self._open.wait()
+
+    def arrive(self, connection: asyncio.StreamWriter) -> None:
+        """Give a packet its place in the order of the link. `write` must follow."""
+        self._waiting.append(connection)
+        self.valve.count(connection)
+
+    async def write(self, connection: asyncio.StreamWriter, chunk: bytes) -> None:
+        """Write a packet when no hold keeps it. At a pace, the oldest packet of all connections passes first."""
+        valve = self.valve
+        while True:
+            now = time.monotonic_ns()
+            if valve.holds(connection):
+                await self._changed.wait()
+                continue
+            if valve.idle(now) or connection is next(each for each in self._waiting if not valve.holds(each)):
+                size = valve.admit(len(chunk), now)
+                if not connection.is_closing():
+                    connection.write(chunk[:size])
+                if not (chunk := chunk[size:]):
+                    break
+            await asyncio.sleep(max(valve.free - now, MILLISECOND) / SECOND)
+        self._waiting.remove(connection)
+
+    def _wake(self) -> None:
+        self._changed.set()
+        self._changed.clear()
+
+
+class Mesh:
+    """Proxies between these nodes. Faults draw from `seed`. Raises OSError if there are no ports for them."""
+
+    def __init__(self, names: Sequence[str], seed: int) -> None:
+        self._seed = seed
+        self._links = {(src, dst): ProxiedLink() for src in names for dst in names if src != dst}
+        self._sockets = {ends: listening() for ends in self._links}
+        self._relays: list[asyncio.Task[None]] = []
+
+    def places(self) -> dict[tuple[str, str], int]:
+        """The port of each direction."""
+        return {ends: end.getsockname()[1] for ends, end in self._sockets.items()}
+
+    def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        """A socket for TCP or for UDP; all nodes are in the same place."""
+        return new_socket(kind)
+
+    def target(self, dst: str, place: SocketAddress) -> None:
+        """Pass connections to this node on to this place from now on."""
+        for ends, link in self._links.items():
+            if ends[1] == dst:
+                link.target = place
+
+    def relay(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        """Open one more proxy, for a server with several ports. On loopback it has the server's own address."""
+        end = listening(place[0] if place[0].startswith("127.") else LOOPBACK)
+        end.listen()
+        self._relays.append(asyncio.create_task(self._serve(src, dst, end, place)))
+        address, port = end.getsockname()
+        return address, port
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        """Let nothing pass from one node to the other from now on."""
+        self._links[src, dst].cut(unit)
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        """Do to what one node sends to the other what the fault says, from now on."""
+        draws = stream(self._seed, "packets", str(fault.unit), src, dst)
+        self._links[src, dst].disturb(fault, draws)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        """End what a unit does to the link."""
+        self._links[src, dst].mend(unit, time.monotonic_ns())
+
+    def take_counts(self) -> dict[int, int]:
+        """How many packets each unit has affected since this was last asked."""
+        counts: Counter[int] = Counter()
+        for link in self._links.values():
+            counts.update(link.take_counts())
+        return {unit: count for unit, count in counts.items() if count}
+
+    async def serve(self) -> None:
+        """Take connections from now on."""
+        for (src, dst), end in self._sockets.items():
+            await self._serve(src, dst, end)
+
+    async def _serve(self, src: str, dst: str, end: socket.socket, place: SocketAddress | None = None) -> None:
+        async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            await connect((reader, writer), self._links[src, dst], self._links[dst, src], place)
+
+        await asyncio.start_server(accept, sock=end)
+
+
+def listening(address: str = LOOPBACK) -> socket.socket:
+    """A socket at a free port."""
+    end = new_socket()
+    end.bind((address, 0))
+    return end
+
+
+async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: SocketAddress | None = None) -> None:
+    """Connect somebody with the node at the end of a link, and carry what both say until one of them ends it."""
+    if there.rejects():
+        reset(near[1])
+        return
+    await there.opened()
+    try:
+        target = place or there.target
+        if target is None:
+            raise ConnectionRefusedError
+        far = await asyncio.open_connection(*target)
+    except OSError:
+        near[1].close()
+        return
+    for _, writer in (near, far):
+        writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    await asyncio.gather(carry(near, far, there), carry(far, near, back))
+
+
+async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
+    """Take what one end says to the other end, when it is due."""
+    queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(DEPTH)
+    delivery = asyncio.create_task(deliver(queue, sink[1], link))
+    with suppress(OSError):
+        while chunk := await source[0].read(CHUNK):
+            due = link.due(len(chunk), time.monotonic_ns())
+            if due is None or link.rejects():
+                for _, writer in (source, sink):
+                    reset(writer)
+                break
+            link.arrive(sink[1])
+            await queue.put((due, chunk))
+    link.arrive(sink[1])
+    await queue.put((0, b""))
+    await delivery
+
+
+async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.StreamWriter, link: ProxiedLink) -> None:
+    """Pass on packets in their order, until an empty one ends the connection."""
+    while True:
+        due, chunk = await queue.get()
+        if not chunk:
+            await link.write(writer, chunk)
+            writer.close()
+            return
+        wait = due - time.monotonic_ns()
+        if wait > 0:
+            await asyncio.sleep(wait / SECOND)
+        await link.opened()
+        await link.write(writer, chunk)
+        with suppress(OSError):
+            if not writer.is_closing():
+                await writer.drain()
+
+
+def reset(writer: asyncio.StreamWriter) -> None:
+    """End a connection at once, and have the other end told (RST)."""
+    with suppress(OSError):
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+    writer.transport.abort()
+
+
+async def run() -> None:
+    """Make the proxies that the bench asks for, and obey it until it has ended."""
+    made = opened(Mesh)
+    if made is None:
+        return
+    control, mesh = made
+    assert isinstance(mesh, Mesh)
+    await mesh.serve()
+    ended = asyncio.Event()
+
+    def command() -> None:
+        if not obey(control, mesh):
+            ended.set()
+
+    asyncio.get_running_loop().add_reader(control.fileno(), command)
+    await ended.wait()
+    sys.exit()
+
+
+if __name__ == "__main__":
+    asyncio.run(run())

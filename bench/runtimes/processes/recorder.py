@@ -1,0 +1,130 @@
+"""Collects the server of each operation, the servers' roles and their log lines for the report."""
+
+import re
+import threading
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from itertools import islice, pairwise
+from pathlib import Path
+from typing import Final
+
+from splitbrain.reports.model.server_record import LogLine, RoleSpan, ServerRecord
+from splitbrain.support.units import SECOND
+
+from ..nodes.clock import RunClock
+
+MOST_LINES: Final = 5000
+"""Of each server, the record has at most this many lines. The log files have all."""
+MOST_READ: Final = 20 * MOST_LINES
+"""It looks for them among so many, because a log without time stamps would be searched to its end."""
+LONGEST_LINE: Final = 1000
+_STAMP: Final = re.compile(
+    r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
+    r"(?<![\d:])(?P<hour>\d?\d)(?P<rest>:\d\d:\d\d(?:[.,]\d+)?)(?P<zone>Z|[-+]\d\d:?\d\d)?"
+)
+
+
+class Recorder:
+    """Clients call `sent` and `timed`. Observers call `role`, each from its own thread.
+
+    With `ignores_servers`, the servers that clients name are not recorded. Reports then use the recorded connections.
+    """
+
+    def __init__(self, clock: RunClock, *, ignores_servers: bool = False) -> None:
+        self._ignores_servers = ignores_servers
+        self.spans: dict[int, tuple[int, int]] = {}
+        """When the adapter was called for each operation that was answered, and when it returned."""
+        self._program_exits: list[str] = []
+        self._deaths: Counter[str] = Counter()
+        self._asked: dict[int, str] = {}
+        self._clock = clock
+        self._changes: dict[str, list[tuple[int, str]]] = {}
+        self._lock = threading.Lock()
+
+    def sent(self, operation: int, server: str) -> None:
+        """Note the server of an operation; "" if the client has not said which it is."""
+        self._asked[operation] = "" if self._ignores_servers else server
+
+    def timed(self, operation: int, started: int, ended: int) -> None:
+        """Note a worker's times for an operation, by the machine's monotonic clock."""
+        self.spans[operation] = started - self._clock.origin, ended - self._clock.origin
+
+    def died(self, client: str) -> None:
+        """Note that the process of a client has ended by itself."""
+        self._deaths[client] += 1
+
+    def program_exited(self, client: str, description: str) -> None:
+        """Note that the program of a `Process` client has ended by itself."""
+        self._program_exits.append(f"{client}: {description}")
+
+    @property
+    def warnings(self) -> list[str]:
+        """A sentence for each client whose process has died, and one for all exits of client programs."""
+        warnings = [
+            f"the process of client {client} exited ({count} time{'s' * (count > 1)}): its driver may have crashed; "
+            "the outcome of its operation is unknown, and a new process took over"
+            for client, count in self._deaths.items()
+        ]
+        if exits := self._program_exits:
+            total = f" (first of {len(exits):,} exits)" if len(exits) > 1 else ""
+            warnings.append(f"{exits[0]}; the outcome is unknown{total}")
+        return warnings
+
+    def server_of(self, operation: int) -> str:
+        """The server of an operation; "" if it is not known."""
+        return self._asked.get(operation, "")
+
+    def role(self, server: str, role: str) -> None:
+        """Note the role that a server has now; "" if it has none or does not answer."""
+        with self._lock:
+            changes = self._changes.setdefault(server, [])
+            if not changes or changes[-1][1] != role:
+                changes.append((self._clock.origin + self._clock.now, role))  # the origin moves when all are ready
+
+    def record(self, logs: Mapping[str, Path | None], end: int, unconfirmed: Iterable[int] = ()) -> ServerRecord:
+        """The record of a run that ended at `end`, for these servers and their log files."""
+        began = self._clock.wall - self._clock.now / SECOND
+        lines: list[LogLine] = []
+        for server, path in logs.items():
+            if path is not None:
+                with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
+                    lines += islice(lines_of(server, islice(file, MOST_READ), began, end), MOST_LINES)
+        return ServerRecord(
+            names=tuple(logs),
+            asked={operation: server for operation, server in self._asked.items() if server},
+            roles=tuple(span for server in logs for span in self._spans(server, end)),
+            logs=tuple(sorted(lines, key=lambda line: line.time)),
+            unconfirmed=tuple(unconfirmed),
+        )
+
+    def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:
+        changes = [(min(max(0, at - self._clock.origin), end), role) for at, role in self._changes.get(server, ())]
+        for (start, role), (stop, _) in pairwise([*changes, (end, "")]):
+            if role and start < stop:
+                yield RoleSpan(server, role, start, stop)
+
+
+def lines_of(server: str, log: Iterable[str], began: float, end: int) -> Iterator[LogLine]:
+    """The lines written during a run that `began` (seconds since 1970) and lasted for `end` nanoseconds.
+
+    A line without a time stamp has the time of the line before it.
+    """
+    at = -1
+    for text in log:
+        if stamp := _STAMP.search(text, 0, 120):
+            with suppress(ValueError, OverflowError):  # it only looks like a time
+                at = round((_seconds(stamp, began) - began) * 1e6) * 1000
+        if 0 <= at <= end and text.strip():
+            yield LogLine(server, at, text.rstrip()[:LONGEST_LINE])
+
+
+def _seconds(stamp: re.Match[str], near: float) -> float:
+    """Seconds since 1970. A stamp without a zone is in local time or in UTC, whichever is nearer to the run."""
+    day = (stamp["day"] or f"{datetime.fromtimestamp(near):%Y-%m-%d}").replace("/", "-")
+    if " " in day:
+        day = f"{datetime.strptime(day, '%d %b %Y'):%Y-%m-%d}"
+    moment = datetime.fromisoformat(f"{day}T{stamp['hour']:0>2}{stamp['rest']}{stamp['zone'] or ''}")
+    readings = (moment.timestamp(), moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
+    return min(readings, key=lambda seconds: abs(seconds - near))

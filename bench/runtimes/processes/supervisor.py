@@ -1,0 +1,101 @@
+"""Starts, kills, pauses and slows down servers that are real processes, on this machine or on a host."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Generic, Protocol, TypeVar
+
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.injection.primitives import ServerState
+from splitbrain.support.units import MILLISECOND
+
+from .throttling import FileLimit, Slow
+from .workspace import Process
+
+
+class Supervised(ServerState, Protocol):
+    """A server that consists of real processes."""
+
+    def start(self) -> None: ...
+    def kill(self, family: Family) -> None: ...
+    def pause(self) -> None: ...
+    def resume(self) -> None: ...
+    def processes(self) -> Sequence[Process]:
+        """Its processes on this machine; none while it is down. Any thread may ask."""
+
+
+S = TypeVar("S", bound=Supervised)
+
+
+@dataclass
+class _Shortage:
+    """One unit's fault of resources at one server."""
+
+    fault: Fault
+    effect: Effect
+    slow: Slow | None = None
+    limit: FileLimit | None = None
+
+    def suspend(self) -> None:
+        if self.slow is not None:
+            self.effect.count += self.slow.end() // MILLISECOND
+            self.slow = None
+
+
+class Supervisor(Generic[S]):
+    """The levers `Servers` and `Resources` for real processes.
+
+    A slow server is stopped and continued many times a second, which would undo a pause. So the slowing ends before a
+    pause or a kill, and begins again afterwards. A limit on open files does not pass to the processes of a new start.
+    """
+
+    def __init__(self, servers: Mapping[str, S]) -> None:
+        self.seen = servers
+        self._shortages: dict[str, dict[int, _Shortage]] = {name: {} for name in servers}
+
+    def start(self, name: str) -> None:
+        self.seen[name].start()
+        self._slow_down(name)
+
+    def kill(self, name: str, family: Family) -> None:
+        self._suspend(name)
+        self.seen[name].kill(family)
+
+    def pause(self, name: str) -> None:
+        self._suspend(name)
+        self.seen[name].pause()
+
+    def resume(self, name: str) -> None:
+        self.seen[name].resume()
+        self._slow_down(name)
+
+    def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
+        """Make a server slow, or let it open no further files."""
+        shortage = self._shortages[name][fault.unit] = _Shortage(fault, effect)
+        if fault.family == "cpu.slow":
+            self._slow_down(name)
+        else:
+            shortage.limit = FileLimit(self.seen[name].processes)
+            effect.count += shortage.limit.count
+
+    def relieve(self, name: str, unit: int) -> None:
+        shortage = self._shortages[name].pop(unit)
+        shortage.suspend()
+        if shortage.limit is not None:
+            shortage.limit.end()
+
+    def close(self) -> None:
+        """Slow no server down any more."""
+        for name, shortages in self._shortages.items():
+            self._suspend(name)
+            shortages.clear()
+
+    def _suspend(self, name: str) -> None:
+        for shortage in self._shortages[name].values():
+            shortage.suspend()
+
+    def _slow_down(self, name: str) -> None:
+        server = self.seen[name]
+        for shortage in self._shortages[name].values():
+            if shortage.fault.family == "cpu.slow" and shortage.slow is None and not server.blocked:
+                shortage.slow = Slow(server.processes, shortage.fault.rate)

@@ -1,0 +1,56 @@
+"""Chooses the kind of world for a test."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from splitbrain.errors import SplitbrainError, UsageError
+from splitbrain.support.loading import resolve
+from splitbrain.systems.system import System
+
+from ..definition import catalogue
+from ..definition.mode_names import MODES, RUNNING, WORLDS
+from ..definition.test import Test
+from .kind import RuntimeKind
+
+KINDS: Final[Mapping[str, str]] = {
+    "simulated": "splitbrain.bench.runtimes.simulated.kind:KIND",
+    "local": "splitbrain.bench.runtimes.local.kind:KIND",
+    "databases": "splitbrain.bench.runtimes.adapters.kind:KIND",
+    "traced databases": "splitbrain.bench.runtimes.adapters.kind:SIMULATED_KIND",
+    "maelstrom": "splitbrain.bench.runtimes.maelstrom.kind:KIND",
+    "traced": "splitbrain.bench.runtimes.maelstrom.kind:SIMULATED_KIND",
+    "running": "splitbrain.bench.runtimes.live_cluster.kind:KIND",
+}
+
+
+def kind_of(system: System | None, test: Test) -> RuntimeKind:
+    """The kind of world in which the system runs, whether it is fitted or not. Without it, `test.world` decides.
+
+    Raises UsageError if the test names no world. The kind's `fit` refuses a system and a world that do not match.
+    """
+    if test.world not in (*WORLDS, RUNNING):
+        raise UsageError(f"unknown mode {test.world!r}: choose from {', '.join(MODES)}")
+    simulated = test.world == "simulated"
+    servers = system if system is None or simulated else system.processes or system
+    if test.world == RUNNING or test.probe is not None or (system and system.cluster):
+        name = "running"
+    elif catalogue.is_simulated_compose_file(test.system, test.world):  # also if the file is gone
+        name = "traced databases"
+    elif servers and (servers.database is not None or test.workload in servers.adapters):
+        name = "traced databases" if simulated else "databases"
+    elif servers and servers.program:
+        name = "traced" if simulated else "maelstrom"
+    else:
+        name = "simulated" if simulated else "local"
+    kind: RuntimeKind = resolve(KINDS[name])
+    return kind
+
+
+def runtime_kind_for(test: Test) -> RuntimeKind:
+    """The kind of world for a test, also for a stored one whose system is not there any more."""
+    system = None
+    if test.world != RUNNING:  # the file of a cluster need not be read for this
+        with suppress(SplitbrainError):
+            system = catalogue.system(test.system, test.world, test.workload, test.options)
+    return kind_of(system, test)

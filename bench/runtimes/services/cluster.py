@@ -1,0 +1,66 @@
+"""The state that all nodes of one simulated run share."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import repeat
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import READS
+
+from ..assertions.collector import Collector
+from .import_path import ImportPath
+from .machine.directories import Directories
+
+
+@dataclass(frozen=True)
+class Declaration:
+    """The code and the port of a service, as they were given to `service`.
+
+    `ports` has a port for each server, if they were written to share one machine, and `port` is then the first of them.
+    """
+
+    main: ImportPath
+    session: ImportPath
+    ready: ImportPath | None
+    port: int
+    leads: ImportPath | None = None
+    ports: tuple[int, ...] = ()
+
+    def require_ports(self, servers: int) -> None:
+        """Raises UsageError unless the ports fit this number of servers."""
+        if self.ports and servers != len(self.ports):
+            raise UsageError(f"the service has ports for {len(self.ports)} servers, so it cannot run on {servers}")
+
+    def ports_of(self, servers: Iterable[str]) -> dict[str, int]:
+        """The port of each of these servers, which are all servers in their order."""
+        return dict(zip(servers, self.ports or repeat(self.port), strict=False))
+
+
+@dataclass
+class Cluster:
+    """`starting` is true while the first client waits for the servers to be ready.
+
+    `misaddressed` has a sentence for each server that used the loopback address in vain, and `linked` is whether any
+    server has reached another one.
+    """
+
+    service: Declaration
+    servers: tuple[str, ...]
+    directories: Directories = field(default_factory=Directories)
+    varies_task_order: bool = True
+    is_read: Callable[[Invocation], bool] = lambda op: op.f in READS
+    starting: bool = False
+    misaddressed: dict[str, str] = field(default_factory=dict)
+    linked: bool = False
+    assertions: Collector | None = None
+
+    @property
+    def loopback_advice(self) -> str:
+        """The advice for servers that look for each other on one machine; "" if nothing suggests that they do."""
+        if self.linked or not self.misaddressed or self.service.ports:
+            return ""
+        return (
+            f"{next(iter(self.misaddressed.values()))}, but each server has its own machine: use the names in "
+            "`peers`, or pass each server's port to `service`, as in port=(5001, 5002, 5003)"
+        )

@@ -1,0 +1,135 @@
+"""Declares an asyncio service as a system under test."""
+
+import sys
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from importlib.util import find_spec
+from inspect import iscoroutinefunction
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.errors import UsageError
+from splitbrain.support.units import Duration
+from splitbrain.systems.external.declare import MINORITY
+from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
+
+from ..capabilities import ELSEWHERE
+from .import_path import place_of
+from .machine.modules import name_service
+from .session import Ready, Session
+
+if TYPE_CHECKING:
+    from .cluster import Declaration
+
+Main = Callable[[str, int, tuple[str, ...], str], Coroutine[Any, Any, object] | None]
+"""`main(name, port, peers, directory)`: runs a server, and does not return. If it is no coroutine it calls
+`asyncio.run`."""
+
+
+def service(
+    name: str,
+    main: Main,
+    session: type[Session],
+    *,
+    workloads: str | tuple[str, ...] = ("read_write",),
+    tolerance: Tolerance = MINORITY,
+    servers: int = 3,
+    port: int | Sequence[int] = 7000,
+    ready: Ready | None = None,
+    packages: str | tuple[str, ...] = (),
+    summary: str = "",
+    note: str = "the service declares no further guarantees",
+    liveness: Duration | None = None,
+    failover: Duration | None = None,
+    retries: bool = False,
+    leads: Callable[[], object] | None = None,
+    defaults: Mapping[str, int] = MappingProxyType({}),
+) -> System:
+    """Declare an asyncio service as a system under test.
+
+    `service` raises UsageError if `main` or `session` cannot be imported by name, or if the platform is not Linux.
+
+    Args:
+        name: The name of the system in reports.
+        main: The function `main(name, port, peers, directory)` that runs one server. `peers` are the host names of all
+            servers, and `directory` survives restarts.
+        session: The client class, with the coroutines `open(site)` and `invoke(op)`.
+        workloads: The workloads that the clients support. The first is the default.
+        tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
+            paused, and links may be cut.
+        servers: The default number of servers.
+        port: The port of every server. If your servers find each other at `localhost`, a list with a different port for
+            each server.
+        ready: An `async def ready(site)` that returns whether a server can serve. The run begins when it has returned
+            true for each server.
+        packages: Installed packages of which each simulated server needs its own copy, because they have global state.
+        summary: One line that describes the system.
+        note: One sentence on the limits of the system's guarantees, shown in reports.
+        liveness: The time after the faults within which every client must be served again. None disables this check.
+        failover: The longest time that the servers need to replace a leader that is down. 0 means that they never do,
+            and None that the time is not known.
+        retries: Whether a session retries a request until it gets a response. Then `liveness` also holds for the
+            operations that began during fault injection.
+        leads: A function without arguments that is called inside each server, and returns whether that server is the
+            leader.
+        defaults: Defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are nanoseconds.
+    """
+    if not sys.platform.startswith("linux"):
+        raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {ELSEWHERE}")
+    from .cluster import Declaration  # The simulated kernel imports modules that only Linux has.
+    from .processes import as_processes
+
+    if ready is not None and not iscoroutinefunction(ready):
+        raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
+    if iscoroutinefunction(leads):
+        raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
+    role = None if leads is None else place_of(leads, "leads")
+    probe = None if ready is None else place_of(ready, "ready")
+    ports = () if isinstance(port, int) else tuple(port)
+    if not isinstance(port, int) and (not len(ports) == len({*ports}) == servers or {*map(type, ports)} != {int}):
+        raise UsageError(f"port is {port!r}: pass one number, or a different number for each of the {servers} servers")
+    first = port if isinstance(port, int) else ports[0]
+    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, first, role, ports)
+    for package in (packages,) if isinstance(packages, str) else packages:
+        if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
+            raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
+        name_service(package)
+    for place in filter(None, (declared.main, declared.session, role)):
+        name_service(place.module)
+    simulated = System(
+        name=name,
+        summary=summary or f"the service {declared.main}",
+        deploy=partial(_deploy, declared),
+        fault_model=FaultModel(
+            {"server": tolerance},
+            liveness=liveness,  # type: ignore[arg-type]
+            note=note,
+            fifo=True,
+            reliable=True,
+            sockets=True,
+            retries=retries,
+            leaders=role is not None,
+            failover=failover,  # type: ignore[arg-type]
+        ),
+        workloads=workloads,  # type: ignore[arg-type]  # one will do
+        servers=servers,
+        defaults=defaults,
+    )
+    return replace(simulated, processes=as_processes(simulated, declared))
+
+
+def _deploy(declared: "Declaration", servers: int, bug: str | None) -> Deployment:
+    from .cluster import Cluster
+    from .nodes import ServerNode, SessionNode
+    from .platform import ServicePlatform
+
+    declared.require_ports(servers)
+    names = tuple(f"s{number}" for number in range(1, servers + 1))
+    cluster = Cluster(declared, names)
+    return Deployment(
+        servers=dict.fromkeys(names, partial(ServerNode, cluster)),
+        groups=dict.fromkeys(names, "server"),
+        client=partial(SessionNode, cluster),
+        platform=ServicePlatform(cluster),
+    )

@@ -1,0 +1,56 @@
+"""The module and name of a user's function or class, by which each node imports its own copy."""
+
+import sys
+from dataclasses import dataclass
+from functools import partial, reduce
+from importlib import import_module
+from importlib.util import module_from_spec, spec_from_file_location
+from pathlib import Path
+from typing import Any
+
+from splitbrain.errors import UsageError
+
+
+@dataclass(frozen=True)
+class ImportPath:
+    """A name in a module. `file` is that of the module."""
+
+    module: str
+    name: str
+    file: str | None
+
+    def load(self) -> Any:
+        """What is there now, in the modules of whoever asks."""
+        return reduce(getattr, self.name.split("."), self._import())
+
+    def _import(self) -> Any:
+        try:
+            return import_module(self.module)
+        except ModuleNotFoundError as error:
+            if self.file is None or not f"{self.module}.".startswith(f"{error.name}."):
+                raise
+        # It was loaded by its file, as pytest does with --import-mode=importlib.
+        spec: Any = spec_from_file_location(self.module, self.file)
+        module = sys.modules[self.module] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+        return module
+
+    def __str__(self) -> str:
+        return f"{self.module}.{self.name}"
+
+
+def place_of(thing: Any, what: str) -> ImportPath:
+    """The place of a function or class. Raises UsageError if it has none, as what is defined in a function."""
+    module, name = getattr(thing, "__module__", None), getattr(thing, "__qualname__", None)
+    if not callable(thing) or not module or not name or isinstance(thing, partial):
+        raise UsageError(f"{what} is a {type(thing).__name__}: pass a module-level function or class")
+    if "<" in name:
+        raise UsageError(f"{what} is {name}, which cannot be imported: define it at module level")
+    file = getattr(sys.modules.get(module), "__file__", None)
+    if module == "__main__":
+        if file is None:
+            raise UsageError(
+                f"{what} has no source file: define it in a module, because each node imports its own copy"
+            )
+        module = Path(file).stem
+    return ImportPath(module, name, file)

@@ -1,0 +1,182 @@
+"""Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py)."""
+
+import asyncio
+import sys
+import weakref
+from asyncio import BaseEventLoop
+from asyncio.sslproto import SSLProtocol
+from collections.abc import Iterator
+from contextlib import suppress
+from types import FrameType
+from typing import Any, Final
+
+from splitbrain.support.tracebacks import line_of
+
+from .machine.machine import Machine, PowerCut, here
+from .machine.unsupported import refuse
+from .network.names import look_up
+from .network.selector import Selector
+
+LOOPS: Final[Any] = asyncio.SelectorEventLoop.__mro__[1]
+"""The class of loops that wait by a selector."""
+NEW_LOOP: Final = LOOPS.__init__
+CLOSE: Final = LOOPS.close
+RUN: Final = BaseEventLoop.run_forever
+SET_RUNNING: Final = asyncio._set_running_loop
+SET_HOOKS: Final = sys.set_asyncgen_hooks
+NEW_TASK: Final = BaseEventLoop.create_task
+LOG_ERROR: Final = BaseEventLoop.default_exception_handler
+
+
+def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
+    NEW_LOOP(loop, Selector(machine) if selector is None else selector)
+    if type(loop).time is BaseEventLoop.time:
+        loop.time = machine.scheduler.time
+    machine.loops[loop] = loop._selector
+
+
+def _run(machine: Machine, loop: Any) -> None:
+    if machine.dead:
+        raise PowerCut
+    RUN(loop)
+
+
+def _close(machine: Machine, loop: Any) -> None:
+    """Close the loop's own selector, also if the program has replaced it, as tests with a mock do."""
+    if not loop.is_closed():
+        loop._selector = machine.loops.get(loop, loop._selector)
+    CLOSE(loop)
+
+
+def _set_running(machine: Machine, loop: Any) -> None:
+    SET_RUNNING(loop)
+    if machine.scheduler.running is machine.scheduler.main:
+        machine.interpreter.loop = loop
+
+
+def _set_hooks(machine: Machine, *args: Any, **kwargs: Any) -> None:
+    SET_HOOKS(*args, **kwargs)
+    if machine.scheduler.running is machine.scheduler.main:
+        machine.interpreter.hooks = tuple(sys.get_asyncgen_hooks())
+
+
+def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **options: Any) -> Any:
+    """As `create_task`. Each node counts the tasks for their names by itself."""
+    if machine.dead:
+        coro.close()
+        raise PowerCut
+    task = NEW_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
+    machine.first_task = machine.first_task or weakref.ref(task)
+    return task
+
+
+def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
+    """As `default_exception_handler`. Errors of connections follow from faults; the others may be the program's."""
+    error = context.get("exception")
+    if isinstance(error, Exception) and not isinstance(error, OSError | EOFError) and not machine.dead:
+        machine.unhandled = machine.unhandled or f"{type(error).__name__} at {line_of(error)}"
+    LOG_ERROR(loop, context)
+
+
+async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options: Any) -> Any:
+    """As `getaddrinfo`, without the thread that asyncio would start for it. Other tasks still run meanwhile."""
+    await asyncio.sleep(0)
+    return look_up(machine, host, port, **options)
+
+
+def first_task(machine: Machine) -> Any:
+    """The coroutine of the task that was made first, None if there is none."""
+    task = machine.first_task and machine.first_task()
+    return task and task.get_coro()
+
+
+def waiting_frames(machine: Machine) -> Iterator[list[FrameType]]:
+    """For each task of a node, the frames of its coroutine and of those that it waits for."""
+    for task in (task for loop in machine.loops for task in asyncio.all_tasks(loop)):
+        frames: list[FrameType] = []
+        coroutine: Any = task.get_coro()
+        while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+            frames.append(frame)
+            coroutine = coroutine.cr_await
+        yield frames
+
+
+def abandon(machine: Machine) -> None:
+    """End all tasks of a node where they wait, for good, and have its transports believe that they are closed."""
+    for loop in machine.loops:
+        loop.call_exception_handler = _ignore  # finalizers call it later, when no node runs
+        for task in asyncio.all_tasks(loop):
+            _unwind(task.get_coro())
+        for transport in [*loop._transports.values()]:
+            with suppress(RuntimeError):  # its loop is closed
+                transport.abort()
+            transport._sock = None
+            if isinstance(protocol := transport.get_protocol(), SSLProtocol):
+                protocol.connection_lost(None)
+
+
+def forget_loops(machine: Machine) -> None:
+    """Keep the finalizers of a dead node's loops from closing them."""
+    for loop in machine.loops:
+        loop.is_closed = lambda: True
+
+
+def _ignore(context: Any) -> None:
+    """The errors of a dead process have no effect."""
+
+
+def _unwind(coroutine: Any) -> None:
+    """Raise PowerCut in a coroutine until it ends. Each `finally` on the way may wait again."""
+    try:
+        for _ in range(100):
+            coroutine.throw(PowerCut())
+    except KeyboardInterrupt:
+        raise
+    except BaseException:  # the errors of a dead process have no effect
+        pass
+
+
+class _Ended:
+    """The true value of `StreamReader._eof`. It counts the reads at the end, which never reach the kernel."""
+
+    def __init__(self, buffer: bytearray) -> None:
+        self._buffer = buffer
+
+    def __bool__(self) -> bool:
+        if not self._buffer and here.machine is not None:
+            here.machine.scheduler.read_nothing()
+        return True
+
+
+def _feed_eof(machine: Machine, reader: Any) -> None:
+    FEED_EOF(reader)
+    reader._eof = _Ended(reader._buffer)
+
+
+def _set_policy(machine: Machine, policy: Any) -> None:
+    """Accept the policies whose loops are known to be simulated. Another loop might use the real network."""
+    modules = {kind.__module__ for kind in type(policy).__mro__}
+    if policy is not None and not modules & {"asyncio.unix_events", "uvloop"}:
+        raise refuse("a custom event loop policy", "derive it from asyncio's default policy")
+    vars(asyncio.events)["_event_loop_policy"] = policy
+
+
+FEED_EOF: Final = asyncio.StreamReader.feed_eof
+
+FUNCTIONS: Final[dict[Any, dict[str, Any]]] = {
+    asyncio.events: {
+        "set_event_loop_policy": _set_policy,
+        "_set_event_loop_policy": _set_policy,
+        "_set_running_loop": _set_running,
+    },
+    sys: {"set_asyncgen_hooks": _set_hooks},
+}
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (LOOPS, "__init__"): _new_loop,
+    (LOOPS, "close"): _close,
+    (BaseEventLoop, "run_forever"): _run,
+    (BaseEventLoop, "create_task"): _new_task,
+    (BaseEventLoop, "default_exception_handler"): _log_error,
+    (BaseEventLoop, "getaddrinfo"): _look_up,
+    (asyncio.StreamReader, "feed_eof"): _feed_eof,
+}

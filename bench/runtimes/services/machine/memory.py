@@ -1,0 +1,88 @@
+"""Copies a service's own data, so that reports can show the changes of each step.
+
+It looks at the globals of the program's modules and at the variables of `main`, and skips objects of libraries.
+"""
+
+import re
+from collections import UserDict, deque
+from collections.abc import Iterator, Mapping
+from enum import Enum
+from types import ModuleType
+from typing import Any, Final
+
+from splitbrain.reports.events.values import unavailable
+
+DEEPEST: Final = 8
+"""How far inside data is looked for."""
+
+_DIRECTORY: Final = re.compile(r"\S*/splitbrain-\d+/[\w-]+/")
+"""The temporary folder of a run, which has another name each time."""
+_PLAIN: Final = (int, float, str, bytes, type(None), Enum)
+
+
+def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
+    """A copy of the data, by the names under which it is found. `main` is the coroutine that runs, if there is one."""
+    own, seen = frozenset(modules), set[int]()
+    found: dict[str, object] = {}
+    for space in (*map(vars, modules.values()), *_at_hand(main, own)):
+        for name, value in space.items():
+            if not name.startswith("__"):
+                copied = _copy(value, own, seen, ())
+                if copied is not _LEFT_OUT:
+                    found[name] = copied
+    return found
+
+
+def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]:
+    """The variables of a coroutine that waits, and of those that it waits for, in the `own` modules."""
+    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+        if frame.f_globals.get("__name__") in own:
+            yield frame.f_locals
+        coroutine = coroutine.cr_await
+
+
+_LEFT_OUT: Final = object()
+
+
+def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
+    if issubclass(type(value), _PLAIN):
+        return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
+    if len(ancestors) == DEEPEST or id(value) in seen or issubclass(type(value), type):
+        return _LEFT_OUT
+    if id(value) in ancestors:  # Copying a cycle again could take exponential time.
+        seen.update(ancestors[ancestors.index(id(value)) :])
+        return _LEFT_OUT
+    try:
+        return _copy_parts(value, own, seen, (*ancestors, id(value)))
+    except Exception:  # The user's methods can raise anything, and so does `isinstance` for a dead proxy.
+        return unavailable(value)
+
+
+def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
+    if isinstance(value, UserDict):  # Its `__getitem__` may change it, as in an LRU cache.
+        value = value.data
+    if isinstance(value, dict):
+        items = [*dict.items(value)]
+    elif isinstance(value, Mapping) and type(value).__module__ not in own:
+        items = [*value.items()]
+    elif isinstance(value, list | tuple | deque):
+        parts = tuple(part for each in value if (part := _copy(each, own, seen, ancestors)) is not _LEFT_OUT)
+        return parts if parts or not value else _LEFT_OUT
+    elif isinstance(value, set | frozenset):
+        plain = frozenset(each for each in value if isinstance(each, _PLAIN))
+        return plain if plain or not value else _LEFT_OUT
+    elif type(value).__module__ in own:
+        seen.add(id(value))  # objects refer to each other
+        items = [*_attributes(value)]
+    else:
+        return _LEFT_OUT
+    copies = ((name, _copy(each, own, seen, ancestors)) for name, each in items)
+    kept = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
+    return kept if kept or not items else _LEFT_OUT
+
+
+def _attributes(value: Any) -> Iterator[tuple[str, Any]]:
+    yield from getattr(value, "__dict__", {}).items()
+    for kind in type(value).__mro__:
+        slots = vars(kind).get("__slots__", ())
+        yield from ((name, getattr(value, name)) for name in slots if name != "__dict__" and hasattr(value, name))

@@ -1,0 +1,135 @@
+"""The functions of `os` and `fcntl` for the file descriptors of simulated sockets and pipes."""
+
+import fcntl
+import io
+import os
+import stat
+import struct
+import termios
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any, Final
+
+from ..machine.machine import Machine
+from ..machine.unsupported import refuse
+from .endpoints import NUMBERS, WINDOW, Endpoint
+from .network import Network
+from .polling import number_of
+
+
+class RawFile(io.RawIOBase):
+    """Stands for `io.FileIO`, which only takes the descriptors of this machine."""
+
+    def __init__(self, network: Network, number: int, mode: str, closefd: bool) -> None:
+        self._closes = False
+        self._network, self._end = network, network.behind(number)
+        self.name, self.mode, self._closes = number, mode, closefd
+
+    def fileno(self) -> int:
+        return self.name
+
+    def readable(self) -> bool:
+        return "r" in self.mode or "+" in self.mode
+
+    def writable(self) -> bool:
+        return self.mode != "r"
+
+    def readinto(self, buffer: Any) -> int | None:
+        try:
+            return scatter(self._end.read(len(buffer)), [buffer])
+        except BlockingIOError:
+            return None
+
+    def write(self, data: Any) -> int | None:
+        try:
+            return self._end.write(data)
+        except BlockingIOError:
+            return None
+
+    def close(self) -> None:
+        if self._closes and not self.closed:
+            self._closes = False
+            self._network.close(self.name)
+        super().close()
+
+
+def scatter(data: bytes, buffers: Any) -> int:
+    """Fill the buffers with the data, one after the other. Returns its length."""
+    source = io.BytesIO(data)
+    return sum(source.readinto(buffer) for buffer in buffers)
+
+
+def room_in(buffers: Any) -> int:
+    """The size of all buffers in bytes."""
+    return sum(memoryview(buffer).nbytes for buffer in buffers)
+
+
+def status_of(end: Endpoint) -> os.stat_result:
+    """As `os.fstat`."""
+    return os.stat_result(((stat.S_IFIFO if end.is_pipe else stat.S_IFSOCK) | 0o600, 0, 0, 1, 0, 0, 0, 0, 0, 0))
+
+
+def _pipe(machine: Machine, flags: int = 0) -> tuple[int, ...]:
+    """As `os.pipe` and `os.pipe2`."""
+    ends = machine.network.new_pair()
+    for end in ends:
+        end.is_pipe, end.blocking = True, not flags & os.O_NONBLOCK
+    return tuple(map(machine.network.file, ends))
+
+
+def _fcntl(end: Endpoint, command: int, argument: Any = 0) -> int:
+    if command == fcntl.F_GETFL:
+        return os.O_RDWR | (0 if end.blocking else os.O_NONBLOCK)
+    if command == fcntl.F_GETFD:
+        return 0 if end.inheritable else fcntl.FD_CLOEXEC
+    if command == fcntl.F_SETFL:
+        end.blocking = not argument & os.O_NONBLOCK
+    elif command == fcntl.F_SETFD:
+        end.inheritable = not argument & fcntl.FD_CLOEXEC
+    else:
+        raise refuse(f"fcntl command {command} on a socket or pipe", "try it with --mode real")
+    return 0
+
+
+def _ioctl(end: Endpoint, request: int, argument: Any = 0, mutate: bool = True) -> Any:
+    if request != termios.FIONREAD:
+        raise refuse(f"ioctl request {request:#x} on a socket or pipe", "try it with --mode real")
+    unread = struct.pack("i", end.unread())
+    if isinstance(argument, bytes | str) or not mutate:
+        return unread
+    scatter(unread, [argument])
+    return 0
+
+
+def _or_real(module: ModuleType, answers: dict[str, Callable[..., Any]]) -> dict[str, Any]:
+    """Stand-ins that call an answer with the endpoint of a simulated descriptor, and the real function for others."""
+
+    def either(real: Callable[..., Any], answer: Callable[..., Any]) -> Callable[..., Any]:
+        def function(machine: Machine, fd: Any, *args: Any, **kwargs: Any) -> Any:
+            if fd == -1 or number_of(fd) < NUMBERS:
+                return real(fd, *args, **kwargs)
+            return answer(machine.network.behind(number_of(fd)), *args)
+
+        return function
+
+    return {name: either(getattr(module, name), answer) for name, answer in answers.items()}
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
+    os: {
+        **dict.fromkeys(("pipe", "pipe2"), _pipe),
+        **_or_real(
+            os,
+            {
+                "read": Endpoint.read,
+                "readv": lambda end, buffers: scatter(end.read(room_in(buffers)), buffers),
+                "sendfile": lambda end, source, offset, count: end.write(os.pread(source, min(count, WINDOW), offset)),
+                "get_blocking": lambda end: end.blocking,
+                "set_blocking": lambda end, flag: setattr(end, "blocking", bool(flag)),
+                "get_inheritable": lambda end: end.inheritable,
+                "set_inheritable": lambda end, flag: setattr(end, "inheritable", bool(flag)),
+            },
+        ),
+    },
+    fcntl: _or_real(fcntl, {"fcntl": _fcntl, "ioctl": _ioctl}),
+}

@@ -1,0 +1,393 @@
+"""The network stack of one boot of a node: ports, connections and file numbers.
+
+Data between two sockets of one node arrives at once. Data for other nodes travels in messages (segments.py).
+"""
+
+import os
+from collections.abc import Callable
+from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN
+from functools import partial
+from operator import index
+from socket import AF_INET6, AF_UNIX, IPPROTO_IPV6, IPV6_V6ONLY, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM
+from typing import Any, Final, TypeGuard
+
+from splitbrain.systems.node import Message
+from splitbrain.systems.services.segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
+
+from ..machine.addresses import ANY, OWN, parsed
+from ..machine.machine import Machine
+from ..machine.paths import may_change
+from .endpoints import NUMBERS, Datagrams, Endpoint, Stream, os_error
+from .names import node_at
+
+EPHEMERAL: Final = 32768
+"""From here on ports are given to whoever asks for none."""
+LOOPBACK: Final = "127.0.0.1"
+ANY_ADDRESS: Final = "0.0.0.0"
+
+Address = tuple[str, int]
+"""Host and port. A host is an address of IPv4, whatever the family of the socket."""
+
+
+class Network:
+    """`connections` are those with other nodes, by name."""
+
+    __slots__ = ("__dict__", "connections", "written")
+
+    def __init__(self, machine: Machine) -> None:
+        self.machine = machine
+        self.connections: dict[str, Stream] = {}
+        self.written: list[Stream] = []
+        """Connections in which something was written that has not been sent."""
+        self.files: dict[int, Endpoint] = {}
+        """The open sockets and pipes by their numbers."""
+        self._last = NUMBERS
+        self._bound: dict[tuple[int, int], list[Endpoint]] = {}
+        """Who has a port, by the type of socket and the port."""
+        self._paths: dict[Any, Endpoint] = {}
+        """Unix sockets by what their file is."""
+        self._connected = 0
+        self.visitors: set[str] = set()
+        """The nodes whose connections or datagrams have reached a socket."""
+        self.misaddressed: Callable[[str], None] = lambda _: None
+        """Is told when a connection or a datagram fails because the program has used the loopback address."""
+        self.default_timeout: float | None = None
+        """The timeout of new sockets in seconds."""
+
+    # Files
+
+    def file(self, endpoint: Endpoint) -> int:
+        """A new number for it among the files of the process."""
+        self._last += 1
+        self.files[self._last] = endpoint
+        endpoint.numbers += 1
+        return self._last
+
+    def behind(self, number: int) -> Endpoint:
+        """What has that number. Raises OSError if nothing has."""
+        try:
+            return self.files[number]
+        except KeyError:
+            raise os_error(EBADF) from None
+
+    def close(self, number: int) -> None:
+        """Close a file; with its last number the endpoint is closed as well."""
+        if self.machine.dead:
+            return
+        endpoint = self.behind(number)
+        del self.files[number]
+        endpoint.unwatch(number)
+        endpoint.numbers -= 1
+        if not endpoint.numbers:
+            endpoint.close()
+
+    # Ports
+
+    def bind(self, endpoint: Endpoint, address: Any) -> None:
+        """Give it an address of this node."""
+        if endpoint.address is not None:
+            raise os_error(EINVAL)
+        if endpoint.family == AF_UNIX:
+            self._bind_path(endpoint, address)
+            return
+        host, port = self.resolve(address)
+        if host not in (ANY_ADDRESS, self.machine.address) and not host.startswith("127."):
+            raise os_error(EADDRNOTAVAIL)
+        port = port or self._free_port(endpoint.kind)
+        self._claim(endpoint, host, port)
+        self._bound.setdefault((endpoint.kind, port), []).append(endpoint)
+        endpoint.address = host, port
+
+    def listen(self, endpoint: Endpoint) -> None:
+        """Accept connections at its address."""
+        if endpoint.family != AF_UNIX:
+            if endpoint.address is None:
+                self.bind(endpoint, (ANY_ADDRESS, 0))
+            self._claim(endpoint, *endpoint.address)
+        endpoint.listen()
+
+    def _claim(self, endpoint: Endpoint, host: str, port: int) -> None:
+        """Raise OSError if another socket keeps this one from having the address."""
+        for other in self._bound.get((endpoint.kind, port), ()):
+            pair = endpoint, other
+            overlaps = other.address[0] == host or ANY_ADDRESS in (other.address[0], host)
+            apart = other.family != endpoint.family and any(each.has(IPV6_V6ONLY, IPPROTO_IPV6) for each in pair)
+            reused = not _listens(other) and all(each.has(SO_REUSEADDR) for each in pair)
+            shared = all(each.has(SO_REUSEPORT) for each in pair)
+            if other is not endpoint and overlaps and not (apart or reused or shared):
+                raise os_error(EADDRINUSE)
+
+    def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
+        place = _place(path)
+        if isinstance(place, str):
+            may_change(self.machine, place)
+            try:
+                os.mknod(place, 0o140777)  # a socket, as it is seen by whoever looks into the directory
+            except FileExistsError:
+                raise os_error(EADDRINUSE) from None
+            place = _file(place)
+        if place in self._paths:
+            raise os_error(EADDRINUSE)
+        self._paths[place] = endpoint
+        endpoint.address = path
+
+    def release(self, endpoint: Endpoint) -> None:
+        """Its addresses are free again."""
+        if isinstance(endpoint, Stream):
+            self.forget(endpoint)
+        key = endpoint.kind, endpoint.address[1] if type(endpoint.address) is tuple else 0
+        if endpoint in self._bound.get(key, ()):
+            self._bound[key].remove(endpoint)
+        if self._paths:
+            self._paths = {place: each for place, each in self._paths.items() if each is not endpoint}
+
+    def forget(self, stream: Stream) -> None:
+        """A connection with another node is over, as far as this one is concerned."""
+        self.connections.pop(stream.name, None)
+
+    def _free_port(self, kind: int) -> int:
+        while True:
+            self._connected += 1
+            port = EPHEMERAL + self._connected % EPHEMERAL
+            if not self._bound.get((kind, port)):
+                return port
+
+    def _who(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
+        """Who has that address: of several, the one that is connected to the sender, or else the first."""
+        hosts = (host, ANY_ADDRESS, LOOPBACK) if port in self.machine.addresses.ports else (host, ANY_ADDRESS)
+        there = [each for each in self._bound.get((kind, port), ()) if each.address[0] in hosts]
+        if kind == SOCK_STREAM:
+            return min(filter(_listens, there), key=lambda each: each.family == AF_INET6, default=None)
+        there = [each for each in there if each.remote in (None, remote)]
+        return max(there, key=lambda each: each.remote is not None, default=None)
+
+    # Addresses
+
+    def resolve(self, address: Any) -> Address:
+        """The host as an address of IPv4, and the port."""
+        if not isinstance(address, tuple) or len(address) < 2 or not isinstance(address[0], str | bytes):
+            raise TypeError(f"an address must be a tuple of a host and a port, not {address!r}")
+        host, port = os.fsdecode(address[0]), index(address[1])
+        if not 0 <= port < 1 << 16:
+            raise OverflowError("port must be 0-65535.")
+        if host in ANY:
+            return ANY_ADDRESS, port
+        if host in OWN:
+            return LOOPBACK, port
+        try:
+            number = parsed(host.partition("%")[0])
+        except ValueError:
+            return self.machine.addresses.of(node_at(self.machine, host)), port
+        return str(getattr(number, "ipv4_mapped", None) or number), port
+
+    def _node(self, host: str, port: int) -> str:
+        """The node at an address, "" for this one."""
+        if host in (LOOPBACK, ANY_ADDRESS) and (owner := self.machine.addresses.owner(port)):
+            return "" if owner == self.machine.name else owner
+        if host == self.machine.address or host == ANY_ADDRESS or host.startswith("127."):
+            return ""
+        return node_at(self.machine, host)
+
+    # Connections
+
+    def connect(self, stream: Stream, address: Any) -> None:
+        """Ask for a connection. It stands, or is refused, once the endpoint is ready to be written to."""
+        stream.check()
+        if stream.connecting:
+            raise os_error(EALREADY)
+        if stream.is_connected and stream.unconfirmed:
+            stream.unconfirmed = False
+            return
+        if stream.tell is not None or _listens(stream):
+            raise os_error(EISCONN)
+        if stream.family == AF_UNIX:
+            listener = self._paths.get(_file(_place(address)))
+            if not _listens(listener):
+                raise os_error(ECONNREFUSED)
+            stream.remote = address
+            self._join(stream, listener, "")
+            return
+        host, port = self.resolve(address)
+        peer = self._node(host, port)
+        if host == ANY_ADDRESS:
+            host = LOOPBACK
+        own = self.machine.address if peer or not host.startswith("127.") else host
+        bound, source = stream.address or (ANY_ADDRESS, self._free_port(SOCK_STREAM))
+        if peer and bound.startswith("127.") and not self.machine.addresses.ports:
+            raise os_error(EINVAL)
+        stream.address, stream.remote = (own if bound == ANY_ADDRESS else bound, source), (host, port)
+        stream.unconfirmed = True
+        if peer:
+            stream.name, stream.peer = f"{self.machine.name}.{self.machine.epoch}.{self._connected}", peer
+            self._connected += 1
+            stream.connecting = True
+            stream.tell = partial(self.send, peer)
+            stream.turn(0)
+            self.connections[stream.name] = stream
+            self.send(peer, Syn(stream.name, port, source))
+        else:
+            listener = self._who(SOCK_STREAM, host, port)
+            if _listens(listener):
+                self._join(stream, listener, stream.address)
+            else:
+                stream.fail(ECONNREFUSED)
+                self._nobody_at(host, port)
+        raise os_error(EINPROGRESS)
+
+    def associate(self, endpoint: Datagrams, address: Any) -> None:
+        """Have datagrams go to one address, and come from there only."""
+        if endpoint.family == AF_UNIX:
+            _file(_place(address))
+            endpoint.remote = address
+            return
+        host, port = self.resolve(address)
+        host = LOOPBACK if host == ANY_ADDRESS else host
+        if endpoint.address is None:
+            own = host if host.startswith("127.") else self.machine.address
+            self.bind(endpoint, (own, 0))
+        endpoint.remote = host, port
+
+    def _join(self, stream: Stream, listener: Stream, source: Any) -> None:
+        """Connect two sockets of this node."""
+        there = Stream(self, listener.family)
+        there.address, there.remote = stream.remote, source
+        _pair(stream, there)
+        listener.arrive(there)
+
+    def new_pair(self) -> tuple[Stream, Stream]:
+        """Two unix sockets that are connected to each other."""
+        return _pair(Stream(self, AF_UNIX), Stream(self, AF_UNIX))
+
+    # What goes over the network
+
+    def send(self, peer: str, message: Message) -> None:
+        """Send; what a dead node's code sends goes nowhere."""
+        if not self.machine.dead:
+            self.machine.kernel.send(peer, message)
+
+    def flush(self) -> None:
+        """Send what was written."""
+        for stream in self.written:
+            stream.flush()
+        self.written.clear()
+
+    def post(self, endpoint: Datagrams, data: bytes, address: Any) -> None:
+        """Send a datagram."""
+        if endpoint.family == AF_UNIX:
+            there = self._paths.get(_file(_place(address)))
+            if not isinstance(there, Datagrams):
+                raise os_error(ECONNREFUSED)
+            there.arrive(data, endpoint.address)
+            return
+        host, port = self.resolve(address)
+        if not port:
+            raise os_error(EINVAL)
+        peer = self._node(host, port)
+        if not endpoint.address:
+            self.bind(endpoint, (ANY_ADDRESS, 0))
+        if peer:
+            if endpoint.address[0].startswith("127.") and not self.machine.addresses.ports:
+                raise os_error(EINVAL)
+            self.send(peer, Datagram(port, endpoint.address[1], data))
+            return
+        own = endpoint.address[0]
+        source = (host if own == ANY_ADDRESS else own), endpoint.address[1]
+        there = self._who(SOCK_DGRAM, host, port, source)
+        if isinstance(there, Datagrams):
+            there.arrive(data, source)
+            return
+        self._nobody_at(host, port)
+        if endpoint.remote:
+            endpoint.fail(ECONNREFUSED)
+
+    def _nobody_at(self, host: str, port: int) -> None:
+        if host == LOOPBACK:
+            self.misaddressed(f"looked for a server at {host}:{port}")
+
+    def _nobody_outside(self, kind: int, port: int) -> None:
+        if any(each.address[0] == LOOPBACK for each in self._bound.get((kind, port), ())):
+            self.misaddressed(f"listens only at {LOOPBACK}:{port}")
+
+    def receive(self, source: str, segment: Segment) -> None:
+        """Take in what has come for a connection."""
+        stream = self.connections.get(segment.connection)
+        if stream is not None:
+            stream.take(segment)
+        elif type(segment) is Syn:
+            self._accept(source, segment)
+        elif refused := refusal(segment):
+            self.send(source, refused)
+
+    def _accept(self, source: str, syn: Syn) -> None:
+        own = self.machine.address
+        listener = self._who(SOCK_STREAM, own, syn.port)
+        if not _listens(listener):
+            self._nobody_outside(SOCK_STREAM, syn.port)
+            self.send(source, refusal(syn))  # type: ignore[arg-type]
+            return
+        stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
+        stream.peer, stream.tell = source, partial(self.send, source)
+        stream.address, stream.remote = (own, syn.port), (self.machine.addresses.of(source), syn.source)
+        stream.connected()
+        self.send(source, SynAck(syn.connection))
+        listener.arrive(stream)
+        self.visitors.add(source)
+
+    def receive_datagram(self, source: str, datagram: Datagram) -> None:
+        """Take in a datagram, or the news that one has reached nobody."""
+        addresses = self.machine.addresses
+        sender = LOOPBACK if addresses.owner(datagram.source) == source else addresses.of(source), datagram.source
+        there = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
+        if type(datagram) is Unreachable:
+            if there is not None and there.remote:
+                there.fail(ECONNREFUSED)
+        elif isinstance(there, Datagrams):
+            there.arrive(datagram.data, sender)
+            self.visitors.add(source)
+        else:
+            self._nobody_outside(SOCK_DGRAM, datagram.port)
+            self.send(source, refusal(datagram))  # type: ignore[arg-type]
+
+    def end(self) -> None:
+        """The process was killed: its kernel closes what it had."""
+        for number in [*self.files]:
+            self.close(number)
+
+
+def _pair(one: Stream, other: Stream) -> tuple[Stream, Stream]:
+    """Have what is written to each of two streams come to the other."""
+    one.tell, other.tell = other.take, one.take
+    one.connected()
+    other.connected()
+    return one, other
+
+
+def _listens(endpoint: Endpoint | None) -> TypeGuard[Stream]:
+    return isinstance(endpoint, Stream) and endpoint.arrived is not None
+
+
+def shown(family: int, address: Any) -> Any:
+    """An address as sockets of a family tell it."""
+    if address is None:
+        return "" if family == AF_UNIX else shown(family, (ANY_ADDRESS, 0))
+    if family != AF_INET6:
+        return address
+    host, port = address
+    known = {ANY_ADDRESS: "::", LOOPBACK: "::1"}
+    return known.get(host, f"::ffff:{host}"), port, 0, 0
+
+
+def _place(path: Any) -> str | bytes:
+    """The path of a unix socket, bytes for a name that is no file's."""
+    if isinstance(path, bytes) and path[:1] == b"\0":
+        return path
+    name = os.fsdecode(path)
+    return name.encode() if name[:1] == "\0" else os.path.abspath(name)
+
+
+def _file(place: str | bytes) -> Any:
+    """What tells the file of a unix socket from others. Raises OSError if there is none."""
+    if isinstance(place, bytes):
+        return place
+    status = os.stat(place)
+    return status.st_dev, status.st_ino

@@ -1,0 +1,116 @@
+"""`select`, `poll` and `epoll` for simulated sockets and pipes. Python's `selectors` run on them."""
+
+import select
+from errno import EBADF, ENOENT
+from select import POLLERR, POLLHUP, POLLIN, POLLNVAL, POLLOUT, POLLPRI
+from typing import Any, Final, Self
+
+from ..machine.machine import Machine, here
+from ..machine.unsupported import refuse
+from .endpoints import NUMBERS, Endpoint, os_error
+
+EPOLL: Final[Any] = getattr(select, "epoll", None)
+ALWAYS: Final = POLLERR | POLLHUP | POLLNVAL
+"""The events that are reported without a request."""
+
+
+def watchable(machine: Machine, number: int) -> Endpoint:
+    """The socket or pipe with this number. Raises OSError if it is closed, and ContractError for a real file."""
+    if number < NUMBERS:
+        raise refuse("a selector for a terminal or another real file", "use a socket or `os.pipe`")
+    endpoint: Endpoint = machine.network.behind(number)
+    return endpoint
+
+
+def wait_for_files(machine: Machine, readers: Any, writers: Any, others: Any, timeout: float | None = None) -> Any:
+    """As `select.select`."""
+    if timeout is not None and timeout < 0:
+        raise ValueError("timeout must be non-negative")
+    wanted = [([*readers], POLLIN | POLLHUP | POLLERR), ([*writers], POLLOUT | POLLERR), ([*others], POLLPRI)]
+    watched = [[(file, watchable(machine, number_of(file)), events) for file in files] for files, events in wanted]
+
+    def ready() -> tuple[list[Any], ...]:
+        return tuple([file for file, end, events in files if end.events() & events] for files in watched)
+
+    machine.scheduler.turn()
+    machine.scheduler.wait(timeout, lambda: any(ready()))
+    return ready()
+
+
+class Poll:
+    """As the objects of `select.poll`."""
+
+    def __init__(self, machine: Machine) -> None:
+        self._machine = machine
+        self._wanted: dict[int, int] = {}
+
+    def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
+        if number_of(fd) < NUMBERS:
+            watchable(self._machine, number_of(fd))
+        self._wanted[number_of(fd)] = eventmask
+
+    def modify(self, fd: Any, eventmask: int) -> None:
+        if number_of(fd) not in self._wanted:
+            raise os_error(ENOENT)
+        self.register(fd, eventmask)
+
+    def unregister(self, fd: Any) -> None:
+        del self._wanted[number_of(fd)]
+
+    def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
+        """The numbers of the files that are ready, with their events. `timeout` is in milliseconds."""
+        self._machine.scheduler.turn()
+        self._machine.scheduler.wait(None if timeout is None or timeout < 0 else timeout / 1000, self._ready)
+        return self._ready()
+
+    def _ready(self) -> list[tuple[int, int]]:
+        files = self._machine.network.files
+        events = {number: files[number].events() if number in files else POLLNVAL for number in self._wanted}
+        return [(number, hit) for number, has in events.items() if (hit := has & (self._wanted[number] | ALWAYS))]
+
+
+class Epoll(Poll):
+    """Stands for `select.epoll` while nodes run. Closed files leave it by themselves."""
+
+    closed = False
+
+    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+        return EPOLL(*args, **kwargs) if here.machine is None else super().__new__(cls)
+
+    def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
+        assert here.machine is not None
+        super().__init__(here.machine)
+
+    def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
+        if eventmask & (select.EPOLLET | select.EPOLLONESHOT):
+            raise refuse("select.epoll with EPOLLET or EPOLLONESHOT", "use `selectors`, or --mode real")
+        watchable(self._machine, number_of(fd))
+        super().register(fd, eventmask)
+
+    def unregister(self, fd: Any) -> None:
+        if self._wanted.pop(number_of(fd), None) is None:
+            raise os_error(ENOENT if number_of(fd) in self._machine.network.files else EBADF)
+
+    def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
+        """`timeout` is in seconds."""
+        return super().poll(None if timeout is None else timeout * 1000)[: maxevents if maxevents > 0 else None]
+
+    def close(self) -> None:
+        self.closed = True
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _ready(self) -> list[tuple[int, int]]:
+        return [(number, events) for number, events in super()._ready() if events != POLLNVAL]
+
+
+def number_of(file: Any) -> int:
+    """The file descriptor of an object with `fileno`, or the number itself."""
+    number: int = file if isinstance(file, int) else file.fileno()
+    if number < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({number})")
+    return number

@@ -1,0 +1,240 @@
+"""The `socket.socket` of a simulated node. It calls its endpoint, and waits if the socket is a blocking one."""
+
+import socket
+import struct
+from collections.abc import Callable
+from errno import EAGAIN, EBADF, ENOTCONN
+from socket import AF_UNIX, IPPROTO_IP, IPPROTO_IPV6, IPV6_PKTINFO, SOCK_DGRAM, SOCK_STREAM
+from typing import Any, Final
+
+from ..machine import hashes
+from ..machine.machine import here
+from ..machine.unsupported import refuse
+from .descriptors import room_in, scatter
+from .endpoints import READ, WRITE, Datagrams, Stream, os_error
+from .network import ANY_ADDRESS, LOOPBACK, Network, shown
+from .options import get_option, set_option
+
+IP_PKTINFO: Final = 8
+ADDRESSES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
+"""The ancillary data that names the local address of a datagram."""
+
+
+class Socket(socket.socket):
+    """A socket without a file of this machine behind it."""
+
+    __slots__ = ("_end", "_kind", "_network", "_number", "_waits")
+
+    def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
+        # Not the constructor of the class above, which would open a real one.
+        assert here.machine is not None
+        self._closed, self._io_refs = False, 0
+        self._network: Network = here.machine.network
+        if fileno is None:
+            family = socket.AddressFamily(socket.AF_INET if family < 0 else family)
+            kind = socket.SocketKind(SOCK_STREAM if type < 0 else type & 0xF)
+            if kind not in (SOCK_STREAM, SOCK_DGRAM) or family not in FAMILIES:
+                raise refuse(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
+            fileno = self._network.file((Datagrams if kind == SOCK_DGRAM else Stream)(self._network, family))
+        end = self._network.behind(fileno)
+        self._number = fileno
+        self._end: Any = end
+        self._kind = socket.AddressFamily(end.family), socket.SocketKind(end.kind), max(proto, 0)
+        self._waits: float | None = None
+        timeout = 0.0 if type > 0 and type & socket.SOCK_NONBLOCK else self._network.default_timeout
+        if timeout is not None:
+            self.settimeout(timeout)
+
+    __hash__ = hashes.number
+
+    # Properties
+
+    @property
+    def family(self) -> socket.AddressFamily:
+        return self._kind[0]
+
+    @property
+    def type(self) -> socket.SocketKind:
+        return self._kind[1]
+
+    @property
+    def proto(self) -> int:
+        return self._kind[2]
+
+    @property
+    def timeout(self) -> float | None:
+        return self._waits
+
+    def fileno(self) -> int:
+        return self._number
+
+    def getsockname(self) -> Any:
+        return shown(self.family, self._end.address)
+
+    def getpeername(self) -> Any:
+        if not self._end.is_connected:
+            raise os_error(ENOTCONN)
+        return shown(self.family, self._end.remote)
+
+    def setsockopt(self, level: int, option: int, value: Any = None, length: int = 0) -> None:
+        set_option(self._end, level, option, value)
+
+    def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
+        return get_option(self._end, level, option, length)
+
+    def setblocking(self, flag: bool) -> None:
+        self.settimeout(None if flag else 0.0)
+
+    def settimeout(self, value: float | None) -> None:
+        if value is not None and value < 0:
+            raise ValueError("Timeout value out of range")
+        self._end.blocking = value is None
+        self._waits = None if value is None else float(value)
+
+    def gettimeout(self) -> float | None:
+        return self._waits
+
+    def getblocking(self) -> bool:
+        return self._waits != 0.0
+
+    # Connections
+
+    def bind(self, address: Any) -> None:
+        self._network.bind(self._end, address)
+
+    def listen(self, backlog: int = 0) -> None:
+        self._network.listen(self._end)
+
+    def _accept(self) -> tuple[int, Any]:
+        """What `accept` makes a socket of."""
+        stream = self._end.waiting(READ, self._end.accept, self._waits)
+        return self._network.file(stream), shown(self.family, stream.remote)
+
+    def connect(self, address: Any) -> None:
+        end = self._end
+        if end.kind == SOCK_DGRAM:
+            self._network.associate(end, address)
+        else:
+            end.waiting(WRITE, lambda: self._network.connect(end, address), self._waits)
+
+    def connect_ex(self, address: Any) -> int:
+        try:
+            self.connect(address)
+        except OSError as error:
+            return error.errno or EAGAIN
+        return 0
+
+    def shutdown(self, how: int) -> None:
+        self._end.shutdown(how)
+
+    def _real_close(self, *_: Any) -> None:
+        """What `close` does, once nothing reads from it as from a file."""
+        if self._number >= 0:
+            number, self._number, self._end = self._number, -1, CLOSED
+            self._network.close(number)
+
+    def detach(self) -> int:
+        number, self._number, self._end, self._closed = self._number, -1, CLOSED, True
+        return number
+
+    def __del__(self) -> None:
+        if getattr(self, "_number", -1) >= 0:
+            self._real_close()
+
+    # Data
+
+    def recv(self, size: int, flags: int = 0) -> bytes:
+        end = self._end
+        if end.ready & READ and size > 0 and not flags and self._waits == 0.0:
+            return end.recv(size)  # type: ignore[no-any-return]
+        data: bytes = end.read(size, self._waits, flags)
+        if flags & socket.MSG_WAITALL and not flags & socket.MSG_PEEK and end.blocking and end.kind == SOCK_STREAM:
+            while more := end.read(size - len(data)):
+                data += more
+        return data
+
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        return scatter(self.recv(_room(buffer, nbytes), flags), [buffer])
+
+    def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Any]:
+        data, _, _, source = self.recvmsg(size, 0, flags)
+        return data, source
+
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        data, source = self.recvfrom(_room(buffer, nbytes), flags)
+        return scatter(data, [buffer]), source
+
+    def recvmsg(self, size: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
+        end = self._end
+        if flags & socket.MSG_ERRQUEUE:
+            raise os_error(EAGAIN)  # errors are reported by the next call, and are never queued
+        if end.kind != SOCK_DGRAM:
+            return self.recv(size, flags), [], 0, None
+        data, source = end.waiting(READ, lambda: end.recvfrom(flags & socket.MSG_PEEK), self._waits, flags)
+        ancillary = self._destination(source) if ancbufsize and self.family != AF_UNIX else []
+        cut = int(socket.MSG_TRUNC) if len(data) > size else 0
+        return data[:size], ancillary, cut, source and shown(self.family, source)
+
+    def recvmsg_into(self, buffers: Any, ancbufsize: int = 0, flags: int = 0) -> tuple[int, list[Any], int, Any]:
+        buffers = [*buffers]
+        data, *rest = self.recvmsg(room_in(buffers), ancbufsize, flags)
+        return scatter(data, buffers), *rest  # type: ignore[return-value]
+
+    def _destination(self, source: Any) -> list[tuple[int, int, bytes]]:
+        """The address at which a datagram from this source has arrived, if the program has asked for it."""
+        host = self._end.address[0]
+        if host == ANY_ADDRESS:
+            host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
+        if self._end.has(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
+            address = socket.inet_pton(socket.AF_INET6, shown(socket.AF_INET6, (host, 0))[0])
+            return [(IPPROTO_IPV6, IPV6_PKTINFO, struct.pack("16sI", address, 1))]
+        if self._end.has(IP_PKTINFO, IPPROTO_IP):
+            return [(IPPROTO_IP, IP_PKTINFO, struct.pack("i", 1) + 2 * socket.inet_aton(host))]
+        return []
+
+    def send(self, data: Any, flags: int = 0) -> int:
+        end = self._end
+        if end.ready & WRITE and self._waits == 0.0:
+            return end.send(data)  # type: ignore[no-any-return]
+        return end.write(data, self._waits, flags)  # type: ignore[no-any-return]
+
+    def sendall(self, data: Any, flags: int = 0) -> None:
+        left = memoryview(data).cast("B")
+        while left := left[self.send(left, flags) :]:
+            pass
+
+    def sendto(self, data: Any, *where: Any) -> int:
+        if self.type != SOCK_DGRAM:
+            return self.send(data)
+        return self._end.sendto(data, where[-1])  # type: ignore[no-any-return]
+
+    def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
+        if any((level, kind) not in ADDRESSES for level, kind, _ in ancdata):
+            raise refuse("socket.sendmsg with ancillary data", "a simulated node is one process")
+        data = b"".join(buffers)
+        return self.send(data, flags) if address is None else self.sendto(data, address)
+
+    def sendfile(self, file: Any, offset: int = 0, count: int | None = None) -> int:
+        send: Callable[..., int] = self._sendfile_use_send  # type: ignore[attr-defined]
+        return send(file, offset, count)
+
+
+def _room(buffer: Any, size: int) -> int:
+    """The number of bytes to read into a buffer: `size`, or all that fit for 0."""
+    room = memoryview(buffer).nbytes
+    if not 0 <= size <= room:
+        raise ValueError("nbytes is negative or greater than the length of the buffer")
+    return size or room
+
+
+class _Closed:
+    """What a closed socket has behind it."""
+
+    def __getattr__(self, name: str, value: Any = None) -> Any:
+        raise os_error(EBADF)
+
+    __setattr__ = __getattr__
+
+
+CLOSED: Final = _Closed()
+FAMILIES: Final = (socket.AF_INET, socket.AF_INET6, socket.AF_UNIX)

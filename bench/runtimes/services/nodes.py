@@ -1,0 +1,246 @@
+"""Services as nodes of a simulation: a server that runs the program, and a client that runs a session with it."""
+
+import asyncio
+import contextvars
+import os
+import sys
+from collections.abc import Callable
+from functools import partial
+from inspect import iscoroutine
+from pathlib import Path
+from typing import Any, cast
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import Refused, Site, Unknown, outcome_of
+from splitbrain.systems.node import ClientNode, Context, Node
+from splitbrain.systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
+
+from ..assertions.files import VARIABLE
+from .cluster import Cluster
+from .import_path import ImportPath
+from .machine.addresses import Addresses
+from .machine.assertion_file import PATH, AssertionFile
+from .machine.hashes import number_objects
+from .machine.machine import Kernel, Machine, outside
+from .network.network import Network
+from .scheduler import Scheduler
+from .session import Session, asked, ended, opened, unready
+from .threads import POOL_THREADS
+
+REST = 0.05
+"""Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+STARTUP = 60
+"""Seconds within which all servers must be ready."""
+
+
+class Service(Node):
+    """A process on a simulated machine. Each handler lets it go on until it waits."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.servers = cluster.servers
+
+    def start(self, ctx: Context) -> None:
+        """Boot the machine, and begin the program in it."""
+        self.machine = machine = Machine(cast("Kernel", ctx), Addresses(self.servers, self.cluster.service.ports))
+        self.network = machine.network = Network(machine)
+        self.network.misaddressed = self._misaddressed
+        self.scheduler = machine.scheduler = Scheduler(machine, self.run)
+        self.scheduler.run()
+
+    def _misaddressed(self, what: str) -> None:
+        self.cluster.misaddressed.setdefault(self.machine.name, f"{self.machine.name} {what}")
+
+    def run(self) -> None:
+        """All that the process does."""
+        raise NotImplementedError
+
+    def visited(self, ctx: Kernel, src: str) -> None:
+        """Note that another node has connected, accepted a connection, or sent a datagram."""
+
+    def load(self, place: ImportPath) -> Any:
+        """Import this node's copy of a function or class."""
+        loaded = place.load()
+        for module in self.machine.interpreter.modules().values():
+            number_objects(module)  # also of modules that another loader has imported, such as pytest's
+        return loaded
+
+    def on_Syn(self, ctx: Kernel, src: str, msg: Syn) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+        self.visited(ctx, src)
+
+    def on_SynAck(self, ctx: Kernel, src: str, msg: SynAck) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+        self.visited(ctx, src)
+
+    def on_Data(self, ctx: Kernel, src: str, msg: Data) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+
+    def on_WindowUpdate(self, ctx: Kernel, src: str, msg: WindowUpdate) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+
+    def on_Fin(self, ctx: Kernel, src: str, msg: Fin) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+
+    def on_Rst(self, ctx: Kernel, src: str, msg: Rst) -> None:
+        self.network.receive(src, msg)
+        self.scheduler.run()
+
+    def on_Datagram(self, ctx: Kernel, src: str, msg: Datagram) -> None:
+        self.network.receive_datagram(src, msg)
+        self.scheduler.run()
+        self.visited(ctx, src)
+
+    def on_Unreachable(self, ctx: Kernel, src: str, msg: Unreachable) -> None:
+        self.network.receive_datagram(src, msg)
+        self.scheduler.run()
+
+    def on_timer_wake(self, ctx: Kernel) -> None:
+        """The process has waited long enough."""
+        self.scheduler.expire()
+
+
+class ServerNode(Service):
+    """Runs `main(name, port, peers, directory)` of a service, which does not end by itself."""
+
+    _visited = False
+    _leads = False
+
+    def role(self) -> str:
+        """`leader` if the service's `leads` was true after the last handler."""
+        return "leader" if self._leads else ""
+
+    def _note_role(self, leads: Callable[[], object]) -> None:
+        try:
+            self._leads = bool(_unfollowed(leads) if self.machine.is_followed else leads())
+        except Exception as error:
+            failure = ContractError(f"`leads` raised {error!r}; return False while the server is starting")
+            failure.__cause__ = error
+            self.machine.fail(failure)
+
+    def visited(self, ctx: Kernel, src: str) -> None:
+        cluster = self.cluster
+        if src in self.network.visitors and src not in self.servers and not cluster.starting:
+            cluster.directories.in_use = True
+        cluster.linked = cluster.linked or (src in self.servers and src in self.network.visitors)
+        if not self._visited:  # until now there was no request with which another could overlap
+            self._visited = True
+            seed = ctx.random.getrandbits(64)
+            if cluster.varies_task_order:
+                self.scheduler.vary(seed)
+
+    def run(self) -> None:
+        machine = self.machine
+        with outside():
+            machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
+        if self.cluster.assertions is not None:
+            machine.assertions = AssertionFile(self.cluster.assertions.deliver_from(machine.name))
+            os.environ[VARIABLE] = PATH
+        try:
+            main: Callable[..., Any] = self.load(self.cluster.service.main)
+            if self.cluster.service.leads is not None:
+                self.scheduler.last = partial(self._note_role, self.load(self.cluster.service.leads))
+            port = self.cluster.service.ports_of(self.servers)[machine.name]
+            running = main(machine.name, port, self.servers, str(machine.files.root))
+            if iscoroutine(running):
+                asyncio.run(running)
+            self.scheduler.wait(None, self._has_no_threads)
+        except (Exception, asyncio.CancelledError, BaseExceptionGroup) as error:
+            self._end(f"has ended with {type(error).__name__}: {error}", error)
+        else:
+            self._end("returned, but a server must keep running: end it with `await server.serve_forever()`")
+
+    def _has_no_threads(self) -> bool:
+        """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""
+        return all(each.ended or each.thread.daemon or each.thread in POOL_THREADS for each in self.scheduler.started)
+
+    def _end(self, what: str, error: BaseException | None = None) -> None:
+        failure = ContractError(f"{self.cluster.service.main} {what}")
+        failure.__cause__ = error
+        self.machine.fail(failure)
+
+
+class SessionNode(Service, ClientNode):
+    """Carries out operations by a session of its own with the service."""
+
+    session: Session | None = None
+
+    def run(self) -> None:
+        """Serve what is asked: the session is opened when there is something to ask."""
+        os.environ.pop(VARIABLE, None)  # a file that the user has given to the bench
+        self.loop: Any = asyncio.SelectorEventLoop()
+        asyncio.set_event_loop(self.loop)
+        service = self.cluster.service
+        self.kind = self.load(service.session)
+        if service.ready is not None and (self.machine.name, self.machine.epoch) == ("c0", 0):
+            self.cluster.starting = True
+            self.loop.run_until_complete(self._wait_until_ready(service.ready))
+            self.cluster.starting = False
+        self.loop.run_forever()
+
+    async def _wait_until_ready(self, ready: ImportPath) -> None:
+        deadline = self.loop.time() + STARTUP
+        for server in self.servers:
+            while reason := await unready(self.load(ready), self.kind, self._site(server)):
+                if self.loop.time() > deadline:
+                    reason = "; ".join(filter(None, (reason, self.cluster.loopback_advice)))
+                    raise ContractError(f"{server} is not ready after {STARTUP} simulated seconds: {reason}")
+                await asyncio.sleep(REST)
+
+    def on_invoke(self, ctx: Context, op: Invocation) -> None:
+        self.scheduler.run(lambda: self._take(op))
+
+    def _take(self, op: Invocation) -> None:
+        self.task = self.loop.create_task(
+            self._carry_out(op), name=f"{op.f} {op.operation}", context=contextvars.Context()
+        )
+        self.loop._selector.wake()
+
+    async def _carry_out(self, op: Invocation) -> None:
+        outcome: Any = "ok"
+        output, reason = None, None
+        try:
+            if self.session is None:
+                try:
+                    self.session = await opened(self.kind, self._site())
+                except Refused:
+                    await asyncio.sleep(REST)
+                    raise
+            output = await asked(self.session, op)
+        except (Refused, Unknown) as error:
+            outcome, reason = outcome_of(op, error, self.cluster.is_read), str(error)
+            if isinstance(error, Unknown) and self.session is not None:
+                session, self.session = self.session, None
+                await ended(session)
+        except Exception as error:
+            self.machine.fail(error)
+            return
+        if not self.machine.dead:
+            self.machine.kernel.complete(op, outcome, output, reason)
+
+    def _site(self, server: str = "") -> Site:
+        """The server that this client asks, and where it finds the others."""
+        addresses = {name: self.machine.addresses.of(name) for name in self.servers}
+        name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
+        ports = self.cluster.service.ports_of(self.servers)
+        return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0, ports=ports)
+
+
+def _unfollowed(function: Callable[[], object]) -> object:
+    """Call a function for the bench, so that its lines do not count as lines that the program ran."""
+    trace = sys.gettrace()
+    sys.settrace(None)
+    try:
+        return function()
+    finally:
+        sys.settrace(trace)
+
+
+def _dial(address: str, port: int, timeout: float) -> Any:
+    raise ContractError("site.connect would block outside the event loop: use `await asyncio.open_connection`")

@@ -1,0 +1,325 @@
+"""Stand-ins for file functions. They record changes in the node's directory, and refuse changes elsewhere."""
+
+import builtins
+import fcntl
+import os
+import tempfile
+from collections.abc import Callable
+from contextlib import suppress
+from errno import EIO
+from functools import partial
+from stat import S_ISREG
+from types import ModuleType
+from typing import Any, Final
+from zlib import crc32
+
+from splitbrain.support.units import SECOND
+
+from ..machine.files import Files
+from ..machine.machine import Machine
+from ..machine.paths import may_change, own_path, whole_path
+from ..network.descriptors import RawFile, status_of
+from ..network.endpoints import NUMBERS
+from .file_objects import buffered, synchronous
+from .stdio import Printed
+
+OPEN: Final = builtins.open
+OPEN_NUMBER: Final = os.open
+CLOSE: Final = os.close
+WRITE: Final = os.write
+STATUS: Final = os.fstat
+SYNCHRONOUS: Final = os.O_DSYNC | os.O_SYNC
+CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+
+
+def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
+    """As `open`."""
+    if isinstance(file, int) and file > NUMBERS:
+        return buffered(partial(RawFile, machine.network, file), mode, *args, **kwargs)
+    if machine.assertions is not None and machine.assertions.is_named(file):
+        return machine.assertions.hold(OPEN(machine.assertions.real_path(), mode, *args, **kwargs))
+    if not isinstance(mode, str) or not set(mode) & set("wax+"):
+        opened = OPEN(own_path(machine, file), mode, *args, **kwargs)
+        machine.numbers.discard(opened.fileno())
+        return opened
+    if file in (1, 2, "/dev/stdout", "/dev/stderr"):
+        return buffered(lambda *_: Printed(machine), mode, *args, **kwargs)
+    path = "" if isinstance(file, int) else may_change(machine, file)
+    opened = OPEN(file, mode, *args, **kwargs)
+    machine.numbers.discard(opened.fileno())
+    files = machine.files
+    if files is not None and (path or files.number_of(opened.fileno()) is not None):
+        file = files.synchronous(opened.fileno())
+        if file is not None:
+            opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
+        files.opened(path, opened.fileno(), opened)
+    return opened
+
+
+def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+    """As `os.open`."""
+    if machine.assertions is not None and machine.assertions.is_named(path):
+        whole, path = "", machine.assertions.real_path()
+    else:
+        whole = may_change(machine, path, dir_fd) if flags & CHANGES else ""
+    number = OPEN_NUMBER(path, flags & ~SYNCHRONOUS, mode, dir_fd=dir_fd)  # nobody waits for the disk of this machine
+    machine.numbers.add(number)
+    if whole and machine.files:
+        machine.files.opened(whole, number, None)
+        if flags & SYNCHRONOUS:
+            machine.files.make_synchronous(number)
+    return number
+
+
+def _close(machine: Machine, fd: int) -> None:
+    """As `os.close`. What a node has open is closed when it dies, and somebody else may have the number by then."""
+    if fd > NUMBERS:
+        machine.network.close(fd)
+    elif not machine.dead:
+        machine.numbers.discard(fd)
+        CLOSE(fd)
+
+
+def _duplicate(machine: Machine, fd: int) -> int:
+    """As `os.dup`."""
+    if fd > NUMBERS:
+        return int(machine.network.file(machine.network.behind(fd)))
+    number = DUPLICATE(fd)
+    machine.numbers.add(number)
+    if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
+        machine.files.opened("", number, None)
+        if machine.files.synchronous(fd) is not None:
+            machine.files.make_synchronous(number)
+    return number
+
+
+def _flock(machine: Machine, fd: Any, operation: int) -> None:
+    """As `fcntl.flock`. It waits in simulated time, so that the thread that has the lock can go on."""
+
+    def locked() -> bool:
+        with suppress(BlockingIOError):
+            FLOCK(fd, operation | fcntl.LOCK_NB)
+            return True
+        return False
+
+    if operation & fcntl.LOCK_NB:
+        FLOCK(fd, operation)
+    else:
+        machine.scheduler.wait(None, locked)
+
+
+DUPLICATE: Final = os.dup
+FLOCK: Final = fcntl.flock
+
+
+def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
+    """A function that writes to the file whose number it is given. Its fourth argument may ask for a durable write."""
+
+    def answer(machine: Machine, number: int, data: Any, *args: Any) -> Any:
+        if number in (1, 2) and real is WRITE:
+            machine.print(bytes(data).decode(errors="replace"))
+            return len(data)
+        if machine.dead:
+            raise OSError(EIO, "Input/output error")  # the number may belong to another file by now
+        if number > NUMBERS:
+            return machine.network.behind(number).write(data if real is WRITE else b"".join(data))
+        result = real(number, data, *args)
+        files = machine.files
+        if files is not None:
+            file = files.number_of(number) if len(args) > 1 and args[1] & DURABLY else files.synchronous(number)
+            if file is not None:
+                machine.sync(file)
+        return result
+
+    return answer
+
+
+DURABLY: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
+
+
+def _sync(machine: Machine, fd: Any) -> None:
+    """As `os.fsync`."""
+    number = fd if isinstance(fd, int) else fd.fileno()
+    if machine.files is not None:  # a client has only temporary files
+        if S_ISREG(STATUS(number).st_mode):
+            machine.files.changed(f"/proc/self/fd/{number}")  # it may be open in a way that has no stand-in
+        machine.sync(machine.files.number_of(number))
+
+
+# Names
+
+
+def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
+    """A function whose first arguments, so many, are names of files that it changes."""
+
+    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+        args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
+        folders = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
+        if not os.path.lexists(whole_path(args[0], folders[0])):
+            return real(*args, **kwargs)  # an error that changes nothing
+        changed = [may_change(machine, path, folder) for path, folder in zip(args[:paths], folders, strict=False)]
+        result = real(*args, **kwargs)
+        if machine.files and all(changed):
+            note(machine.files, *changed)
+        elif machine.files and paths == 2:
+            _moved_across(machine, machine.files, *changed)
+        return result
+
+    return answer
+
+
+def _moved_across(machine: Machine, files: Files, source: str, path: str) -> None:
+    """Note a move to or from the directory of `tempfile`, whose side is "". Content from there counts as synced."""
+    if source:
+        files.removed(source)
+    elif path and os.path.isfile(path):
+        number, _ = files.used(path)
+        files.changed(path)
+        machine.sync(number)
+
+
+def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
+    """As `os.mkdir`. To make what is there is an error that changes nothing."""
+    whole = whole_path(path, kwargs.get("dir_fd"))
+    if not os.path.lexists(whole):
+        may_change(machine, whole)
+    MKDIR(path, *args, **kwargs)
+    if machine.files and machine.files.owns(whole):
+        machine.files.made(whole)
+
+
+def _link(machine: Machine, src: Any, dst: Any, **kwargs: Any) -> None:
+    """As `os.link`."""
+    whole = may_change(machine, dst, kwargs.get("dst_dir_fd"))
+    LINK(src, dst, **kwargs)
+    if whole and machine.files:
+        machine.files.linked(whole)
+
+
+def _symlink(machine: Machine, src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
+    """As `os.symlink`."""
+    whole = may_change(machine, dst, kwargs.get("dir_fd"))
+    SYMLINK(src, dst, *args, **kwargs)
+    if whole and machine.files:
+        machine.files.pointed(os.fsdecode(src), whole)
+
+
+MKDIR: Final = os.mkdir
+LINK: Final = os.link
+SYMLINK: Final = os.symlink
+
+
+def _go(real: Callable[..., None]) -> Callable[..., None]:
+    """As `os.chdir`: the node alone goes there."""
+
+    def answer(machine: Machine, path: Any) -> None:
+        machine.go_to(lambda: real(path))
+
+    return answer
+
+
+def _nothing(files: Files, path: str) -> None:
+    """Nothing to note: content is looked at, and the rest is not kept over a restart."""
+
+
+def _utime(machine: Machine, path: Any, times: Any = None, *, ns: Any = None, **kwargs: Any) -> None:
+    """As `os.utime`."""
+    whole = may_change(machine, path, kwargs.get("dir_fd"))
+    UTIME(path, times, **({} if ns is None else {"ns": ns}), **kwargs)
+    if whole and machine.files:
+        date = ns[1] if ns else machine.date if times is None else round(times[1] * SECOND)
+        machine.files.date_as(whole, date)
+
+
+UTIME: Final = os.utime
+
+
+def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
+    """A function that tells of a file."""
+
+    def answer(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
+        file = args[0] if args else kwargs.pop("fd" if "fd" in kwargs else "path")
+        if isinstance(file, int) and file > NUMBERS:
+            return status_of(machine.network.behind(file))
+        status = real(own_path(machine, file), *args[1:], **kwargs)
+        return status if machine.files is None else machine.files.status(status)
+
+    return answer
+
+
+def _names(machine: Machine, path: Any = ".") -> list[Any]:
+    """As `os.listdir`. The order is always the same, and means nothing."""
+    return sorted(LISTDIR(own_path(machine, path)), key=_order)
+
+
+def _order(name: str | bytes) -> int:
+    return crc32(os.fsencode(name))
+
+
+LISTDIR: Final = os.listdir
+
+
+class Scan:
+    """What `os.scandir` gives."""
+
+    def __init__(self, path: Any) -> None:
+        with SCANDIR(path) as entries:
+            self._entries = iter(sorted(entries, key=lambda entry: _order(entry.name)))
+
+    def __iter__(self) -> "Scan":
+        return self
+
+    def __next__(self) -> os.DirEntry[Any]:
+        return next(self._entries)
+
+    def __enter__(self) -> "Scan":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End it."""
+        self._entries = iter(())
+
+
+SCANDIR: Final = os.scandir
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
+    builtins: {"open": _open},
+    fcntl: {"flock": _flock},
+    os: {
+        "open": _open_number,
+        "close": _close,
+        "dup": _duplicate,
+        "truncate": _change(os.truncate, Files.changed),
+        **{name: _writing(getattr(os, name)) for name in ("write", "pwrite", "writev", "pwritev") if hasattr(os, name)},
+        "fsync": _sync,
+        "fdatasync": _sync,
+        "sync": lambda machine: machine.sync_all(),
+        **{name: _change(getattr(os, name), Files.renamed, 2) for name in ("rename", "replace")},
+        **{name: _change(getattr(os, name), Files.removed) for name in ("remove", "rmdir", "unlink")},
+        **{name: _change(getattr(os, name), _nothing) for name in ("chmod", "chown")},
+        **{name: _go(getattr(os, name)) for name in ("chdir", "fchdir")},
+        "mkdir": _mkdir,
+        "link": _link,
+        "symlink": _symlink,
+        "utime": _utime,
+        **{name: _status(getattr(os, name)) for name in ("stat", "lstat", "fstat")},
+        "listdir": _names,
+        "scandir": lambda machine, path=".": Scan(path),
+    },
+    tempfile: {
+        "gettempdir": lambda machine: machine.temporary_directory(),
+        "gettempdirb": lambda machine: os.fsencode(machine.temporary_directory()),
+        "_get_candidate_names": lambda machine: machine.temporary_names,
+    },
+}
+
+_status_of_entry: Final = _status(os.DirEntry.stat)
+
+METHODS: Final[dict[tuple[type, str], Any]] = {
+    (os.DirEntry, "stat"): _status_of_entry,
+    (os.DirEntry, "inode"): lambda machine, entry: _status_of_entry(machine, entry, follow_symlinks=False).st_ino,
+}

@@ -1,0 +1,191 @@
+"""Installs the stand-ins for Python's functions. They answer the code of simulated nodes, and no other code.
+
+Functions that were imported by name, as in `from time import monotonic`, are replaced in the importing modules too,
+and so are default arguments and attributes of classes, as in `def __init__(self, timer=time.monotonic)`.
+"""
+
+import functools
+import os
+import socket
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from importlib.machinery import SourceFileLoader
+from types import ClassMethodDescriptorType, FunctionType, ModuleType
+from typing import Any, Final
+
+from .. import loop
+from ..machine import hashes
+from ..machine.attributes import set_attribute
+from ..machine.machine import Machine, here
+from ..machine.modules import OURS, is_shared
+from ..network import descriptors, polling
+from ..network import functions as network
+from ..network.sockets import Socket
+from . import disk, libraries, loggers, memory_map, signals, stdio, system_info, threads, time_and_random
+from .time_and_random import Answer
+
+TABLES: Final[tuple[Any, ...]] = (
+    time_and_random,
+    descriptors,
+    disk,
+    system_info,
+    hashes,
+    libraries,
+    loggers,
+    loop,
+    network,
+    stdio,
+    signals,
+    threads,
+)
+"""The modules with stand-ins. `FUNCTIONS` has them by module and name, `METHODS` by class and name."""
+
+Function = Callable[..., Any]
+
+
+class StandIns:
+    """Installs all stand-ins, and removes them."""
+
+    def __init__(self) -> None:
+        self._by_id: dict[int, Any] = {id(memory_map.REAL): memory_map.MemoryMap, id(polling.EPOLL): polling.Epoll}
+        """The stand-ins for functions, by the ids of the real ones."""
+        self._attributes: list[tuple[Any, str, Any, Any]] = []
+        """Objects with the name of an attribute, its real value and its stand-in. `_places` has the same for dicts."""
+        self._places: list[tuple[dict[str, Any], str, Any, Function]] = []
+        self._searched: set[str] = set()
+        for table in TABLES:
+            for module, functions in getattr(table, "FUNCTIONS", {}).items():
+                self._add_functions(module, functions)
+            for (kind, name), answer in getattr(table, "METHODS", {}).items():
+                self._add_method(kind, name, answer)
+        self._add_method(SourceFileLoader, "exec_module", self._execute)
+        for functions in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
+            functions.update([self._by_id[id(real)] for real in functions if id(real) in self._by_id])
+
+    def install(self) -> None:
+        """Install the stand-ins in all shared modules and classes."""
+        self._search(sys.modules.keys() - self._searched)
+        self._replace()
+        socket.socket.__new__ = _new_socket  # type: ignore[method-assign,assignment]
+
+    def remove(self) -> None:
+        """Put the real functions back."""
+        for space, name, real, _ in self._places:
+            space[name] = real
+        for holder, name, real, _ in self._attributes:
+            set_attribute(holder, name, real)
+        del socket.socket.__new__
+
+    def _replace(self) -> None:
+        for space, name, _, stand_in in self._places:
+            space[name] = stand_in
+        for holder, name, _, stand_in in self._attributes:
+            set_attribute(holder, name, stand_in)
+
+    def _add_functions(self, module: ModuleType, functions: dict[str, Answer]) -> None:
+        for path, answer in functions.items():
+            name, _, method = path.partition(".")
+            real = vars(module).get(name)
+            if real is not None and method:
+                self._add_method(real, method, answer)
+            elif real is not None:
+                stand_in = _stand_in(real, answer)
+                self._by_id[id(real)] = stand_in if isinstance(real, FunctionType) else _Builtin(stand_in)
+
+    def _add_method(self, kind: type, name: str, answer: Answer) -> None:
+        real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
+        make = _class_method if isinstance(real, ClassMethodDescriptorType) else _stand_in
+        self._attributes.append((kind, name, vars(kind).get(name), make(real, answer)))
+
+    def _search(self, names: set[str]) -> None:
+        """Find the real functions in these modules."""
+        self._searched |= names
+        for name in names & libraries.LIBRARIES.keys():
+            self._add_functions(sys.modules[name], libraries.LIBRARIES[name])
+        for module in [sys.modules[name] for name in names]:
+            space = getattr(module, "__dict__", {})
+            if is_shared(module) and str(space.get("__name__")).partition(".")[0] != OURS:
+                self._search_space(space)
+                for value in _defined_in(space):
+                    self._search_holder(value)
+
+    def _search_space(self, space: dict[str, Any]) -> None:
+        by_id = self._by_id
+        self._places += [(space, name, value, by_id[id(value)]) for name, value in space.items() if id(value) in by_id]
+
+    def _search_holder(self, holder: Any) -> None:
+        """Find the real functions among the attributes of a class, or the defaults and the closure of a function."""
+        by_id = self._by_id
+        if type(holder) is not FunctionType:
+            found = [(holder, name, value) for name, value in vars(holder).items() if id(value) in by_id]
+        else:
+            found = []
+            for cell in holder.__closure__ or ():  # the default factories of dataclasses are there
+                with suppress(ValueError):  # it is empty
+                    if id(cell.cell_contents) in by_id:
+                        found.append((cell, "cell_contents", cell.cell_contents))
+            if holder.__kwdefaults__:
+                self._search_space(holder.__kwdefaults__)
+            defaults = holder.__defaults__
+            if defaults and not by_id.keys().isdisjoint(map(id, defaults)):
+                replaced = tuple(by_id.get(id(value), value) for value in defaults)
+                self._attributes.append((holder, "__defaults__", defaults, replaced))
+        self._attributes += [(place, name, value, by_id[id(value)]) for place, name, value in found]
+
+    def _execute(self, machine: Machine, loader: Any, module: ModuleType) -> None:
+        """Run a module that a node imports, and install the stand-ins that there are for it."""
+        libraries.execute(machine, loader, module)
+        if module.__name__ in libraries.LIBRARIES:
+            self._search({module.__name__})
+            self._replace()
+
+
+def _defined_in(space: dict[str, Any]) -> Iterator[Any]:
+    """The functions and classes that a module defines, and the methods of these classes."""
+    for value in [*space.values()]:
+        if type(value) is FunctionType and value.__globals__ is space:
+            yield value
+        elif issubclass(type(value), type) and vars(value).get("__module__") == space.get("__name__"):
+            yield value
+            yield from (
+                each for each in vars(value).values() if type(each) is FunctionType and each.__globals__ is space
+            )
+
+
+class _Builtin(staticmethod):  # type: ignore[type-arg]
+    """The stand-in for a function in C. It does not become a method in a class, and it is pickled by its name."""
+
+    def __get__(self, *_: Any) -> Any:
+        return self
+
+    def __reduce__(self) -> str:
+        return self.__func__.__name__
+
+
+def _new_socket(kind: type, *args: Any, **kwargs: Any) -> Any:
+    """A simulated socket in a node, and a real one elsewhere."""
+    if here.machine is not None and not issubclass(kind, Socket):
+        kind = Socket if kind is socket.socket else type(kind.__name__, (kind, Socket), {})
+    return REAL_SOCKET.__new__(kind)
+
+
+REAL_SOCKET: Final[Any] = socket.socket.__base__
+
+
+def _class_method(real: Any, answer: Answer) -> Any:
+    def method(kind: Any, *args: Any, **kwargs: Any) -> Any:
+        machine = here.machine
+        return real.__get__(None, kind)(*args, **kwargs) if machine is None else answer(machine, kind, *args, **kwargs)
+
+    return classmethod(method)
+
+
+def _stand_in(real: Any, answer: Answer) -> Function:
+    """A function that asks `answer` where a node's code runs, and the real one elsewhere."""
+
+    def function(*args: Any, **kwargs: Any) -> Any:
+        machine = here.machine
+        return real(*args, **kwargs) if machine is None else answer(machine, *args, **kwargs)
+
+    return functools.update_wrapper(function, real)

@@ -1,0 +1,90 @@
+"""Stand-ins for imports, and for installed libraries whose native code would use the real network."""
+
+import asyncio
+import builtins
+from importlib import import_module
+from importlib.machinery import SourceFileLoader
+from random import Random
+from types import ModuleType
+from typing import Any, Final
+
+from ..machine.hashes import OF_PROGRAM, number_library, number_objects
+from ..machine.interpreter import bench
+from ..machine.machine import Machine, outside
+from ..machine.modules import SDK, code_of, is_shared
+from ..machine.unsupported import refused
+from .sqlite import SQLITE
+
+IMPORT: Final = builtins.__import__
+GET_CODE: Final = SourceFileLoader.get_code
+EXECUTE: Final = SourceFileLoader.exec_module
+GRPC: Final = refused("grpcio with its native sockets", "use grpclib, or --mode real")
+
+LIBRARIES: Final[dict[str, dict[str, Any]]] = {
+    "uvloop": {
+        "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
+        "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
+        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which returns asyncio's loop here"),
+    },
+    "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "zmq": {"Socket.__init__": refused("ZeroMQ with its native sockets", "use --mode real")},
+}
+"""Stand-ins for functions and methods by module. They are installed once the module is loaded."""
+
+
+def _import(
+    machine: Machine, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
+) -> Any:
+    if not level:
+        machine.imports.add(name)
+    if machine.loading and _is_of_sdk(name) and not _is_of_sdk((globals or {}).get("__name__", "")):
+        return _import_as_bench(machine, name, fromlist)
+    module = IMPORT(name, globals, locals, fromlist, level)
+    if not level and not machine.loading:
+        number_library(name)
+    return module
+
+
+def _is_of_sdk(module: str) -> bool:
+    return module.partition(".")[0] == SDK
+
+
+def _import_as_bench(machine: Machine, name: str, fromlist: Any) -> Any:
+    """A library outlives the node that loads it, so it must not keep that node's copy of a module."""
+    with outside():
+        bench.activate()
+        try:
+            return IMPORT(name, fromlist=fromlist)
+        finally:
+            machine.interpreter.activate()
+
+
+def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
+    """Run the code of a module that a node imports."""
+    is_sdk = _is_of_sdk(module.__name__)
+    if not is_shared(module) and not is_sdk:
+        vars(module)[OF_PROGRAM] = True
+        EXECUTE(loader, module)
+        number_objects(module)
+        return
+    if module.__name__ == "sqlite3.dbapi2":
+        import_module("_sqlite3")
+        SQLITE.install()
+    # Only the first run of a process imports a library, and that run must not differ from later ones.
+    before = machine.random, machine.generator, machine.hashed, machine.imports, machine.loading
+    machine.random = machine.generator = Random(module.__name__)
+    machine.hashed, machine.imports, machine.loading = {}, set(), True
+    try:
+        EXECUTE(loader, module)
+    finally:
+        machine.random, machine.generator, machine.hashed, machine.imports, machine.loading = before
+    if not machine.loading and not is_sdk:
+        number_library(module.__name__, grown=True)
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {builtins: {"__import__": _import}}
+
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (SourceFileLoader, "get_code"): lambda machine, loader, name: code_of(GET_CODE, loader, name),
+}

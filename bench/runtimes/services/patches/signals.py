@@ -1,0 +1,120 @@
+"""Stand-ins for signals and processes. A node can signal itself, and no signal reaches the bench."""
+
+import _posixsubprocess
+import _thread
+import atexit
+import os
+import signal
+import subprocess
+import sys
+from errno import EINVAL
+from multiprocessing.process import BaseProcess
+from types import ModuleType
+from typing import Any, Final, NoReturn
+
+from splitbrain.reports.model.origin import CRASH, Origin, exit_name
+
+from ...crash import CrashError
+from ..machine.machine import Machine, PowerCut, outside
+from ..machine.unsupported import line_of, refuse, refused
+from ..network.endpoints import os_error
+
+ALONE: Final = "a simulated node is one process: try it with --mode real"
+HARMLESS: Final = {"SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGWINCH"}
+"""Signals that do not end a Python process that has no handler for them."""
+NAMES: Final = {int(each): each.name for each in signal.Signals}
+
+
+def _handler(machine: Machine, number: int) -> Any:
+    if not 0 < number < signal.NSIG:
+        raise ValueError("signal number out of range")
+    usual = signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL
+    return machine.signals.handlers.get(number, usual)
+
+
+def _set_handler(machine: Machine, number: int, handler: Any) -> Any:
+    if machine.scheduler.running is not machine.scheduler.main:
+        raise ValueError("signal only works in main thread of the main interpreter")
+    if NAMES.get(number) in ("SIGKILL", "SIGSTOP"):
+        raise os_error(EINVAL)
+    before, machine.signals.handlers[number] = _handler(machine, number), handler
+    return before
+
+
+def _set_wakeup(machine: Machine, number: int, **_: Any) -> int:
+    before, machine.signals.wakeup = machine.signals.wakeup, number
+    return before
+
+
+def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
+    """Run the handler at once, in the thread that sends the signal."""
+    handler, signals = _handler(machine, number), machine.signals
+    signals.interrupted |= number == signal.SIGINT
+    if callable(handler):
+        if signals.wakeup >= 0:
+            os.write(signals.wakeup, bytes([number]))
+        handler(number, sys._getframe())
+    elif handler == signal.SIG_DFL and NAMES.get(number) not in HARMLESS:
+        sentence = f"{line_of(sys._getframe())} ended the program with {NAMES.get(number, number)}"
+        machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(-number))))
+        raise PowerCut
+
+
+def _kill(machine: Machine, process: int, number: int) -> None:
+    if process != os.getpid():
+        raise refuse("os.kill of another process", ALONE)
+    if number:
+        _raise(machine, number)
+
+
+def _exit(machine: Machine, code: int) -> NoReturn:
+    """End the real process, as `os._exit` promises, but never in silence or with the exit code of a pass."""
+    with outside():
+        where = line_of(sys._getframe())
+        os.write(
+            2, f"splitbrain: {where} called os._exit({code}), which also terminates Splitbrain: use sys.exit\n".encode()
+        )
+        os._exit(1)
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
+    signal: {
+        "signal": _set_handler,
+        "getsignal": _handler,
+        "set_wakeup_fd": _set_wakeup,
+        "raise_signal": _raise,
+        "pthread_kill": lambda machine, thread, number: _kill(machine, os.getpid(), number),
+        "siginterrupt": lambda machine, number, flag: None,
+        "pause": lambda machine: machine.scheduler.wait(None),
+        **{name: refused(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
+        **{name: refused(f"signal.{name}", "use a handler") for name in ("sigwait", "sigwaitinfo", "sigtimedwait")},
+    },
+    atexit: {"register": lambda machine, function, /, *args, **kwargs: function},  # a node never exits in good order
+    _posixsubprocess: {"fork_exec": refused("a process", ALONE)},
+    _thread: {"interrupt_main": _raise},
+    os: {
+        "getpid": lambda machine: machine.process,
+        "kill": _kill,
+        "abort": lambda machine: _raise(machine, signal.SIGABRT),
+        "_exit": _exit,
+        **{
+            name: refused(f"os.{name}", ALONE)
+            for name in (
+                "execv",
+                "execve",
+                "fork",
+                "forkpty",
+                "killpg",
+                "popen",
+                "posix_spawn",
+                "posix_spawnp",
+                "system",
+            )
+        },
+    },
+}
+
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (subprocess.Popen, "__init__"): refused("a process", ALONE),
+    (BaseProcess, "start"): refused("a process", ALONE),
+}

@@ -1,0 +1,121 @@
+"""Stand-ins that make threads, locks and queues wait in simulated time.
+
+Events, conditions, semaphores, futures and thread pools are built on these, and are Python's own code.
+"""
+
+import _thread
+import queue
+import threading
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from multiprocessing import get_context, synchronize
+from types import ModuleType
+from typing import Any, Final
+
+from ..machine.machine import Machine, outside
+from ..machine.unsupported import refused
+
+LOCK: Final[Any] = type(threading.Lock())
+RLOCK: Final[Any] = type(threading.RLock())
+SEMAPHORE: Final[Any] = vars(synchronize)["_multiprocessing"].SemLock
+NEW_SEMAPHORE: Final[Any] = synchronize.SemLock.__init__
+RESTORE: Final = RLOCK._acquire_restore
+NEW_POOL: Final = ThreadPoolExecutor.__init__
+SUBMIT: Final = ThreadPoolExecutor.submit
+SHUTDOWN: Final = ThreadPoolExecutor.shutdown
+
+
+def _start(machine: Machine, thread: threading.Thread) -> None:
+    if thread.ident is not None:
+        raise RuntimeError("threads can only be started once")
+    machine.scheduler.start(thread)
+
+
+def _join(machine: Machine, thread: threading.Thread, timeout: float | None = None) -> None:
+    with outside():
+        threading.Thread.join(thread, 0)  # raises if the thread cannot be joined
+    scheduler = machine.scheduler
+    joined = [each for each in scheduler.started if each.thread is thread]
+    if thread is threading.main_thread():
+        joined = [scheduler.main]
+    scheduler.wait(timeout, lambda: all(each.ended for each in joined))
+
+
+def _acquiring(real: Callable[..., bool], is_free: Callable[[Any], bool]) -> Callable[..., bool]:
+    def acquire(machine: Machine, lock: Any, blocking: bool = True, timeout: float | None = None) -> bool:
+        if machine.scheduler.started:
+            machine.scheduler.poll()  # the thread may be spinning on a queue or an event
+        if real(lock, False):
+            return True
+        seconds = None if timeout is None or timeout < 0 else timeout
+        return bool(blocking) and machine.scheduler.wait(seconds, lambda: is_free(lock)) and real(lock)
+
+    return acquire
+
+
+def _is_unowned(lock: Any) -> bool:
+    return repr(lock).startswith("<unlocked")  # a reentrant lock has no method for this before Python 3.14
+
+
+def _new_semaphore(machine: Machine, semaphore: Any, *args: Any, ctx: Any) -> None:
+    """The constructor of the locks of `multiprocessing`. In other contexts it starts a process to track them."""
+    NEW_SEMAPHORE(semaphore, *args, ctx=get_context("fork"))
+
+
+def _restore(machine: Machine, lock: Any, state: Any) -> None:
+    """Take a reentrant lock back, as `Condition.wait` does at its end."""
+    machine.scheduler.wait(None, lambda: _is_unowned(lock))
+    RESTORE(lock, state)
+
+
+def _get(machine: Machine, items: queue.SimpleQueue[Any], block: bool = True, timeout: float | None = None) -> Any:
+    if block:
+        machine.scheduler.wait(timeout, items.qsize)
+    return queue.SimpleQueue.get_nowait(items)
+
+
+def _new_pool(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
+    NEW_POOL(pool, *args, **kwargs)
+    machine.pools[pool] = pool
+
+
+def _submit(machine: Machine, pool: Any, /, *args: Any, **kwargs: Any) -> Any:
+    """Submit to threads of this node, also if the pool has processes, or belongs to a library that all nodes share."""
+    if pool not in machine.pools:
+        setup = getattr(pool, "_initializer", None), getattr(pool, "_initargs", ())
+        machine.pools[pool] = ThreadPoolExecutor(pool._max_workers, "", *setup)
+    return SUBMIT(machine.pools[pool], *args, **kwargs)
+
+
+def _shutdown(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
+    if pool in machine.pools:
+        SHUTDOWN(machine.pools[pool], *args, **kwargs)
+
+
+def _is_alive(machine: Machine, thread: threading.Thread) -> bool:
+    machine.scheduler.poll()
+    with outside():
+        return threading.Thread.is_alive(thread)
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
+    _thread: {"start_new_thread": refused("_thread.start_new_thread", "use `threading.Thread`")},
+    threading: {"_newname": lambda machine, template: template % next(machine.thread_numbers)},
+}
+
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (threading.Thread, "start"): _start,
+    (threading.Thread, "join"): _join,
+    (threading.Thread, "is_alive"): _is_alive,
+    **{(LOCK, name): _acquiring(LOCK.acquire, lambda lock: not lock.locked()) for name in ("acquire", "__enter__")},
+    **{(RLOCK, name): _acquiring(RLOCK.acquire, _is_unowned) for name in ("acquire", "__enter__")},
+    **{(SEMAPHORE, name): _acquiring(SEMAPHORE.acquire, SEMAPHORE._get_value) for name in ("acquire", "__enter__")},
+    (synchronize.SemLock, "__init__"): _new_semaphore,
+    (RLOCK, "_acquire_restore"): _restore,
+    (queue.SimpleQueue, "get"): _get,
+    (ThreadPoolExecutor, "__init__"): _new_pool,
+    (ThreadPoolExecutor, "submit"): _submit,
+    (ProcessPoolExecutor, "submit"): _submit,
+    (ThreadPoolExecutor, "shutdown"): _shutdown,
+    (ProcessPoolExecutor, "shutdown"): _shutdown,
+}

@@ -1,0 +1,225 @@
+"""Sets the real process up for a run of simulated services, and cleans up after killed nodes."""
+
+import gc
+import sys
+import warnings
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from types import FrameType
+from typing import Any, Final
+
+from splitbrain.histories.event import Invocation
+from splitbrain.support.tracebacks import file_of, is_own
+from splitbrain.systems.file_tree import GONE, Names
+from splitbrain.systems.node import Context, Message, Node
+from splitbrain.systems.services.segments import refusal
+from splitbrain.systems.storage import without_numbers
+from splitbrain.systems.system import Remarks
+
+from ..assertions.collector import Collector
+from .cluster import Cluster
+from .loop import first_task, waiting_frames
+from .machine import hashes
+from .machine.interpreter import bench
+from .machine.machine import Machine, here, outside
+from .machine.memory import data_of
+from .machine.native_code import unseeded, with_assertions
+from .machine.write_lines import WriteLines
+from .network.network import Network
+from .nodes import ServerNode, Service
+from .patches import loggers
+from .patches.install import StandIns
+from .patches.sqlite import SQLITE
+from .patches.stdio import Input, Output
+from .scheduler import Scheduler
+
+
+class ServicePlatform:
+    """See `systems.system.Platform`. While it is entered, Python's modules answer for nodes where nodes run."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._dead: list[Service] = []
+        """Python would run the `finally` of their tasks at some time, if nobody kept them."""
+        self._entered = 0
+
+    @property
+    def starting(self) -> bool:
+        """Whether the run must still wait for the servers to be ready."""
+        return self._cluster.starting
+
+    def fix_task_order(self) -> None:
+        """Never hold a server up."""
+        self._cluster.varies_task_order = False
+
+    def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
+        """Learn which operations change nothing."""
+        self._cluster.is_read = is_read
+
+    def report_to(self, assertions: Collector) -> None:
+        """See `simulated.programs.Programs`."""
+        self._cluster.assertions = assertions
+
+    def __enter__(self) -> None:
+        self._entered += 1
+        if self._entered == 1:
+            _PROCESS.lend()
+
+    def __exit__(self, *_: object) -> None:
+        self._entered -= 1
+        bench.activate()
+        if not self._entered:
+            _PROCESS.take_back()
+
+    def killed(self, node: Node, context: Context, fault: str) -> None:
+        """Its peers are told that its connections are gone, by what is left of the machine."""
+        assert isinstance(node, Service)
+        self._dead.append(node)
+        with outside():  # a fault may strike in the middle of a node's handler
+            node.network.end()
+            node.machine.die()
+            if fault == "disk.loss":
+                self._cluster.directories.lose(context.id)
+
+    def memory(self, node: Node) -> Mapping[str, object]:
+        """The data that its program has."""
+        assert isinstance(node, Service)
+        modules = node.machine.interpreter.modules()
+        own = {name: each for name, each in modules.items() if self.is_own(getattr(each, "__file__", None) or "<")}
+        return data_of(own, first_task(node.machine) if isinstance(node, ServerNode) else None)
+
+    def is_own(self, filename: str) -> bool:
+        """Whether the file is the user's, or is in an installed package that has `main` or the session."""
+        service = self._cluster.service
+        packages = (place.module.partition(".")[0] for place in (service.main, service.session))
+        return is_own(filename) or any(f"-packages/{name}{end}" in filename for name in packages for end in "/.")
+
+    def at_line(self, node: Node, line: str) -> None:
+        """See `simulated.programs.Programs`, as for the next two methods."""
+        assert isinstance(node, Service)
+        node.machine.is_followed = True
+        if (files := node.machine.files) is not None:
+            files.lines = files.lines or WriteLines()
+            files.lines.at_line(line, files.open.values())
+
+    def line_of_write(self, node: Node, key: str) -> str:
+        assert isinstance(node, Service)
+        files = node.machine.files
+        return "" if files is None or files.lines is None else files.lines.writes.get(key, "")
+
+    def waits(self, node: Node) -> Sequence[str]:
+        assert isinstance(node, Service)
+        innermost = ([*filter(self._has_own_code, frames)][-1:] for frames in waiting_frames(node.machine))
+        places = {(file_of(frame), frame.f_lineno, frame.f_code.co_name) for found in innermost for frame in found}
+        return [f"{function} ({file}:{line})" for file, line, function in sorted(places)]
+
+    def _has_own_code(self, frame: FrameType) -> bool:
+        return self.is_own(frame.f_code.co_filename)
+
+    def kind_of_write(self, key: str, value: object) -> str:
+        """The file operation that a note in a node's storage stands for, such as `rename log.tmp to log`."""
+        if not isinstance(value, Names):
+            return "write"
+        first, *others = (without_numbers(entry.name) for entry in value.entries)
+        if others:
+            return f"rename {first} to {others[0]}"
+        return f"{'remove' if value.entries[0].number == GONE else 'create'} {first}"
+
+    def unheard(self, message: Message) -> Message | None:
+        """What is answered to a message that comes for a node that is down."""
+        return refusal(message)
+
+    def close(self, nodes: Iterable[Node]) -> Remarks:
+        """End the programs of these nodes and of the dead ones."""
+        services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
+        blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
+        unhandled = {node.machine.unhandled: node.machine.name for node in services if node.machine.unhandled}
+        imports = {name for node in services for name in node.machine.imports}
+        for node in services:
+            node.machine.die()
+            node.scheduler.end()
+        self._dead.clear()
+        SQLITE.forget_dead()
+        try:
+            self._cluster.directories.remove()
+        finally:
+            if services:
+                _collect(services)
+        stuck = (
+            f"{name} blocked its event loop indefinitely at {line}; end that loop or await that call"
+            for name, line in dict.fromkeys(blocked)
+        )
+        raised = (
+            f"a task on {name} raised {error}, but the program continued; see the traceback in nodes/{name}.log"
+            for error, name in unhandled.items()
+        )
+        unread = (
+            f"the assertions in {package} are not checked, because all servers share it: add it to `packages`"
+            for package in with_assertions(imports)
+        )
+        return Remarks((*stuck, *raised, *unread, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
+
+
+def _collect(nodes: list[Service]) -> None:
+    """Free the memory of dead nodes while it is young, which is cheap. Finalizers run in a dead machine of their own,
+    so that they reach neither this machine's disk and network nor the terminal."""
+    machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
+    machine.network, machine.scheduler = Network(machine), Scheduler(machine, lambda: None)
+    machine.die()
+    machine.scheduler.end()
+    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    here.machine = machine
+    try:
+        for node in nodes:
+            vars(node).clear()
+        bench.activate()
+        gc.collect(0)
+    finally:
+        here.machine, sys.unraisablehook = None, hook
+        machine.die()
+
+
+class _Process:
+    """What of this process nodes see in another way than the bench."""
+
+    def __init__(self) -> None:
+        self._stand_ins = StandIns()
+        self._streams: tuple[Any, ...] = ()
+        self._collects, self._frozen = True, False
+        self._warnings = warnings.catch_warnings()
+
+    def lend(self) -> None:
+        """Nodes are about to run."""
+        bench.find_modules()
+        self._stand_ins.install()
+        hashes.install()
+        self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
+        sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
+        sys.argv = sys.argv[:1]  # the arguments are those of the bench
+        loggers.install()
+        SQLITE.install()
+        # As in a process that nobody has told otherwise: what programs leave open is their own affair.
+        self._warnings = warnings.catch_warnings()
+        self._warnings.__enter__()
+        warnings.simplefilter("ignore", ResourceWarning)
+        # Whatever Python's collector would find, and when, must not decide what a node does.
+        self._collects = gc.isenabled()
+        gc.disable()
+        self._frozen = self._frozen or bool(gc.get_freeze_count())
+        if not self._frozen:
+            gc.freeze()  # a program that calls the collector is to find its own garbage
+
+    def take_back(self) -> None:
+        """No node runs any more."""
+        SQLITE.remove()
+        self._warnings.__exit__(None, None, None)
+        hashes.remove()
+        self._stand_ins.remove()
+        sys.stdin, sys.stdout, sys.stderr, sys.argv = self._streams
+        loggers.remove()
+        if not self._frozen:
+            gc.unfreeze()
+        if self._collects:
+            gc.enable()
+
+
+_PROCESS: Final = _Process()

@@ -1,0 +1,138 @@
+"""The program that runs a server as a real process. Its argument is a `Server` in JSON.
+
+All servers share this machine and one port, and each has its own address. So a socket that binds all addresses gets
+only that one, and the names of servers resolve as in the simulator.
+"""
+
+import asyncio
+import os
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from inspect import iscoroutine
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from splitbrain.support.standard_output import keep_output
+
+from .import_path import ImportPath
+from .machine.addresses import ANY, OWN
+
+LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
+RECEIVE_FROM: Final = socket.socket.recvfrom
+LOOK: Final = 0.05
+"""Seconds between two calls of `leads`."""
+
+
+class Server(msgspec.Struct, frozen=True):
+    """What `main` is given. `addresses` are those of all servers by name, and `ports` those of `Declaration`."""
+
+    main: ImportPath
+    name: str
+    port: int
+    addresses: dict[str, str]
+    directory: str
+    leads: ImportPath | None = None
+    ports: tuple[int, ...] = ()
+
+
+def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
+    """Replacements for the functions of `socket` that resolve names. They know these names too."""
+
+    def knowing(real: Any) -> Any:
+        def look_up(host: Any, *args: Any, **kwargs: Any) -> Any:
+            return real(addresses.get(host.decode() if isinstance(host, bytes) else host, host), *args, **kwargs)
+
+        return look_up
+
+    return {name: knowing(real) for name, real in LOOKUPS.items()}
+
+
+def udp_marker(directory: str | Path) -> Path:
+    """The file with the process id of a server that has bound its port for UDP, which no connection could show."""
+    return Path(f"{directory}.udp")
+
+
+def leader_marker(directory: str | Path) -> Path:
+    """The file that says `leader` while the server leads."""
+    return Path(f"{directory}.leads")
+
+
+def tell_role(leads: Callable[[], object], marker: Path) -> None:
+    """Keep the marker up to date. `leads` may raise while the server is starting, or is changing its state."""
+    led = None
+    while True:
+        with suppress(Exception):
+            if led != (now := bool(leads())):
+                marker.write_text("leader" if now else "")
+                led = now
+        time.sleep(LOOK)
+
+
+def live_at(server: Server) -> None:
+    """Give this process the name and the address of the server."""
+    own = server.addresses[server.name]
+    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own)}
+    owners = dict(zip(server.ports, server.addresses.values(), strict=False))
+
+    def knowing(real: Any) -> Any:
+        def method(end: socket.socket, *args: Any) -> Any:
+            *before, address = args
+            if isinstance(address, tuple) and address[0] in OWN and address[1] in owners and real.__name__ != "bind":
+                address = owners[address[1]], address[1]
+            elif isinstance(address, tuple) and address[0] in OWN and address[1] in owners:
+                address = "", address[1]
+            if isinstance(address, tuple) and address[0] in (*addresses, *owners.values()):
+                host = addresses.get(address[0], address[0])
+                if real.__name__ == "bind" and address[0] in ANY:
+                    _share_address(end)
+                address = host if end.family == socket.AF_INET else f"::ffff:{host}", address[1]
+            result = real(end, *before, address)
+            if real.__name__ == "bind" and end.type == socket.SOCK_DGRAM and address == (own, server.port):
+                udp_marker(server.directory).write_text(str(os.getpid()))
+            return result
+
+        return method
+
+    def receive_from(end: socket.socket, *args: Any) -> Any:
+        data, sender = RECEIVE_FROM(end, *args)
+        is_server = end.family == socket.AF_INET and sender is not None and owners.get(sender[1]) == sender[0]
+        return data, ("127.0.0.1", sender[1]) if is_server else sender
+
+    if owners:
+        setattr(socket.socket, "recvfrom", receive_from)  # noqa: B010 - a type checker refuses the assignment
+    vars(socket).update(lookups(addresses), gethostname=lambda: server.name)
+    for name in ("bind", "connect", "connect_ex", "sendto"):
+        setattr(socket.socket, name, knowing(getattr(socket.socket, name)))
+
+
+def _share_address(end: socket.socket) -> None:
+    """Let a socket of IPv6 have the server's address of IPv4, also if a listener of IPv4 has the same port."""
+    if end.family == socket.AF_INET6:
+        end.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    if end.type == socket.SOCK_STREAM:
+        end.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+
+
+def main() -> None:
+    """Run the server."""
+    keep_output()  # its log may be on a disk that is full, which is no failure of the service
+    server = msgspec.json.decode(sys.argv.pop(), type=Server)
+    live_at(server)
+    run = server.main.load()
+    if server.leads is not None:
+        marker = leader_marker(server.directory)
+        marker.write_text("")
+        threading.Thread(target=tell_role, args=(server.leads.load(), marker), daemon=True).start()
+    running = run(server.name, server.port, tuple(server.addresses), server.directory)
+    if iscoroutine(running):  # else it has called `asyncio.run` itself
+        asyncio.run(running)
+
+
+if __name__ == "__main__":
+    main()

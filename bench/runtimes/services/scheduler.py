@@ -1,0 +1,250 @@
+"""Runs the threads of a simulated process until all of them wait. The simulator decides what happens meanwhile.
+
+Code takes no simulated time, so each request would be finished before the next one arrives. To make requests overlap,
+the seed holds a thread up now and then, as a busy machine does. The order of asyncio's callbacks is never changed.
+"""
+
+import asyncio
+import threading
+from collections.abc import Callable
+from math import ceil
+from random import Random
+from typing import Any, Final
+
+from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.support.units import SECOND
+
+from ..crash import CrashError, origin_of
+from .loop import abandon, forget_loops
+from .machine.machine import BOOTED, Machine, PowerCut, here
+from .machine.unsupported import line_of
+from .threads import POOL_THREADS, MainThread, StartedThread, Thread, never
+
+WAKE: Final = "wake"
+"""The name of the node's only timer."""
+
+TURNS: Final = 12
+"""Mean number of turns between two hold-ups. A turn is a call of a selector, or a thread that wakes up."""
+SHORTEST, LONGEST = 0.000_1, 0.01
+"""Bounds of the length of a hold-up, in seconds."""
+
+BUSY: Final = 10_000
+"""After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
+TURN: Final = 10
+"""The microseconds that a turn counts for."""
+EMPTY_READS: Final = 100_000
+"""A thread that reads the end of a stream this often without waiting is in an endless loop."""
+POWER_CUTS: Final = 1000
+"""After the run, waits raise PowerCut this often. Threads that still go on are left suspended."""
+
+
+class Scheduler:
+    """The process of one boot of a node. `program` is the function of its main thread."""
+
+    __slots__ = (
+        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "last", "main",
+        "running", "started",
+    )  # fmt: skip
+
+    def __init__(self, machine: Machine, program: Callable[[], None]) -> None:
+        self._machine = machine
+        self.main = MainThread(lambda: self._run(program))
+        self.last: Callable[[], None] | None = None
+        """Is called as code of the node at the end of each handler."""
+        self.started: list[StartedThread] = []
+        """The other threads that have not ended."""
+        self.running: Thread = self.main
+        self._timer: int | None = None
+        """When the node's timer goes off, None if it is not set."""
+        self._chance: Random | None = None
+        self._turns = 0
+        """Turns until the next hold-up. At 0 or less there are no hold-ups."""
+        self._busy = self._empty_reads = 0
+        self._blocked_since: int | None = None
+        self._power_cuts = 0
+
+    # Called by the node
+
+    def run(self, first: Callable[[], None] | None = None) -> None:
+        """Call `first` as code of the node, then run all threads that can run. Each handler ends with this.
+
+        Raises what the program has done that a simulation cannot. It is one function because each message needs it.
+        """
+        machine, main = self._machine, self.main
+        clock = machine.clock = BOOTED + machine.kernel.uptime
+        here.machine = machine
+        try:
+            machine.interpreter.activate()
+            if machine.folder is not None:
+                machine.enter_folder()
+            if machine.files is not None and machine.files.is_new:
+                machine.files.use()
+            self._busy = self._empty_reads = 0
+            if first is not None:
+                first()
+            if main.condition() or (main.due is not None and main.due <= clock):
+                main.resume()
+            due = self._run_threads() if self.started else main.due
+            if not machine.dead:
+                if self.last is not None:
+                    self.last()
+                if machine.files is not None and machine.files.open:
+                    machine.files.written()
+                machine.network.flush()
+                if due is not None and (self._timer is None or due < self._timer):
+                    self._timer = due
+                    machine.kernel.set_timer(WAKE, max(0, due - clock))
+        finally:
+            here.machine = None
+            if machine.left is not None:
+                machine.leave_folder()
+            if machine.assertions is not None:
+                machine.assertions.look()
+        if machine.failure is not None:
+            raise machine.failure
+
+    def expire(self) -> None:
+        """The node's timer has gone off."""
+        self._timer = None
+        self.run()
+
+    def vary(self, seed: int) -> None:
+        """Hold threads up from now on."""
+        self._chance = Random(seed)
+        self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
+
+    def blocked_at(self) -> str:
+        """The line in which the main thread has blocked its event loop for a second or more, "" if it has not."""
+        since, frame = self._blocked_since, self.main.frame
+        return line_of(frame) if frame and since is not None and self._machine.clock - since >= SECOND else ""
+
+    def end(self) -> None:
+        """End all threads of a dead process by raising PowerCut where they wait."""
+        here.machine = self._machine
+        self._machine.interpreter.activate()
+        try:
+            self._power_cuts, self._chance = POWER_CUTS, None
+            abandon(self._machine)
+            for thread in (self.main, *self.started):
+                if not thread.ended:
+                    self._power_cuts = POWER_CUTS
+                    self._resume(thread)
+            for thread in self.started:
+                POOL_THREADS.pop(thread.thread, None)
+        finally:
+            forget_loops(self._machine)
+            self._machine.leave_folder()
+            here.machine = None
+
+    # Called by the program
+
+    def time(self) -> float:
+        """The monotonic clock in seconds. It is `poll` and a look at the clock in one, because loops ask so often."""
+        self._busy += 1
+        if self._busy >= BUSY:
+            self.poll()
+        return self._machine.clock / SECOND
+
+    def start(self, thread: threading.Thread) -> None:
+        """Start a thread. It first runs when the present one waits."""
+        if self._machine.dead:
+            raise PowerCut
+        self.started.append(StartedThread(thread))
+
+    def wait(self, seconds: float | None, condition: Callable[[], object] = never) -> bool:
+        """Block the thread until the condition is true. Returns False if `seconds` have passed first."""
+        due = self.deadline(seconds)
+        while not condition():
+            if due is not None and due <= self._machine.clock:
+                return False
+            self._block(due, condition)
+            self.turn()
+        return True
+
+    def deadline(self, seconds: float | None) -> int | None:
+        """The time of the monotonic clock after so many seconds."""
+        return None if seconds is None else self._machine.clock + ceil(seconds * SECOND)
+
+    def idle(self, due: int | None, condition: Callable[[], object]) -> None:
+        """Suspend a thread that is in no task, until the time is `due` or the condition is true."""
+        if not self._power_cuts:
+            thread = self.running
+            thread.due, thread.condition = due, condition
+            thread.suspend()
+        if self._power_cuts:
+            self._power_cuts -= 1
+            raise PowerCut
+
+    def turn(self) -> None:
+        """Count a turn, and hold the thread up if the seed says so."""
+        self._turns -= 1
+        self._busy += TURN
+        if not self._turns and self._chance is not None:
+            self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
+            self._block(self.deadline(SHORTEST * (LONGEST / SHORTEST) ** self._chance.random()))
+        elif self._busy >= BUSY:
+            self.poll()
+        elif self.started:
+            self._block(0)  # the other threads get their turn
+
+    def poll(self) -> None:
+        """Count a microsecond of polling, such as a look at the clock."""
+        self._busy += 1
+        if self._busy >= BUSY:
+            self._block(self._machine.clock + BUSY * 1000)
+
+    def read_nothing(self) -> None:
+        """Count a read at the end of a stream. A thread that does so without end never does anything else again."""
+        self._empty_reads += 1
+        if self._empty_reads >= EMPTY_READS:
+            self._block(None)
+
+    def _block(self, due: int | None, condition: Callable[[], object] = never) -> None:
+        """Suspend the thread, also in the middle of a task."""
+        loop: Any = asyncio._get_running_loop()
+        if loop is None or self.running is not self.main:
+            self.idle(due, condition)
+            return
+        task = asyncio.current_task(loop)
+        if task is not None:
+            asyncio.tasks._leave_task(loop, task)
+        self._blocked_since = self._machine.clock if due is None else None
+        try:
+            self.idle(due, condition)
+        finally:
+            self._blocked_since = None
+            if task is not None:
+                asyncio.tasks._enter_task(loop, task)
+
+    def _run_threads(self) -> int | None:
+        """Run threads in turns until all wait. Returns the time at which the first wait ends."""
+        machine, again = self._machine, True
+        while again and not machine.dead and machine.failure is None:
+            again = False
+            for thread in (*self.started, self.main):
+                if not machine.dead and (
+                    (thread.due is not None and thread.due <= machine.clock) or thread.condition()
+                ):
+                    self._resume(thread)
+                    again = True
+            self.started = [thread for thread in self.started if not thread.ended]
+        return min((thread.due for thread in (self.main, *self.started) if thread.due is not None), default=None)
+
+    def _resume(self, thread: Thread) -> None:
+        self.running = thread
+        try:
+            thread.resume()
+        finally:
+            self.running = self.main
+
+    def _run(self, program: Callable[[], None]) -> None:
+        try:
+            program()
+        except PowerCut:
+            return
+        except SystemExit as error:
+            self._machine.fail(CrashError(f"the program called sys.exit({error.code!r})", origin_of(error)))
+        except KeyboardInterrupt:
+            if not self._machine.signals.interrupted:
+                raise  # the user has pressed Ctrl-C
+            self._machine.fail(CrashError("the program ended itself with SIGINT", Origin(CRASH, error="SIGINT")))

@@ -1,0 +1,48 @@
+"""The kind of the simulated world: nodes and asyncio services in this process, in virtual time."""
+
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.systems.system import System
+
+from ...definition.test import Test
+from ..capabilities import Capabilities
+from ..kind import RuntimeConfig, RuntimeKind
+from ..provenance import KERNEL, Provenance, provenance
+from .runtime import Simulation
+
+
+def _fit(system: System, test: Test) -> System:
+    """The first two planners knew none of the faults that only services have."""
+    if test.rules.has_faults_of_services or not system.fault_model.sockets:
+        return system
+    return replace(system, fault_model=replace(system.fault_model, sockets=False))
+
+
+def _provenance(system: System, test: Test) -> Provenance:
+    return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL)
+
+
+def _open(setting: RuntimeConfig) -> Simulation:
+    test, system = setting.test, setting.system
+    return Simulation(
+        setting.deployment,
+        test.clients,
+        test.seed,
+        model=system.fault_model,
+        monitors=system.monitors,
+        trace=setting.trace,
+        beyond_tolerance=test.beyond_tolerance,
+        observed=setting.observed,
+        moves=test.trace,
+    )
+
+
+KIND: Final = RuntimeKind(
+    fit=_fit,
+    abilities=lambda test: Capabilities(name="simulated mode"),
+    provenance=_provenance,
+    open=_open,
+    repeatable=True,
+    inspect=_open,
+)

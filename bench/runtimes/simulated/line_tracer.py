@@ -1,0 +1,144 @@
+"""Records the lines of the system's own code that each handler runs, and the exceptions that arise there."""
+
+import sys
+from asyncio import CancelledError
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, field
+from dis import opname
+from functools import cache
+from inspect import CO_OPTIMIZED
+from types import CodeType, FrameType
+from typing import Any, Final, NamedTuple
+
+from splitbrain.reports.formatting.text import sanitize_text
+from splitbrain.reports.trace.steps import Call
+from splitbrain.support.tracebacks import file_of
+
+_ROUTINE: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
+"""Exceptions by which iterators and event loops do their ordinary work."""
+
+
+_LEAVING: Final = ("RETURN_VALUE", "RETURN_CONST", "YIELD_VALUE", "RESUME")
+"""The instructions at which a frame stands when it is left without an exception."""
+
+
+class Followed(NamedTuple):
+    """The code that one handler ran; `Step` describes the fields."""
+
+    calls: tuple[Call, ...] = ()
+    errors: tuple[str, ...] = ()
+    uncaught: str = ""
+
+
+@dataclass
+class _Handler:
+    """The record of one handler. `entries` has the file, the first line and the call depth of each function."""
+
+    at_line: Callable[[str], None] | None
+    entries: dict[CodeType, tuple[str, int, int]] = field(default_factory=dict)
+    lines: dict[CodeType, set[int]] = field(default_factory=dict)
+    errors: dict[tuple[type, int], str] = field(default_factory=dict)
+    last_error: str = ""
+    uncaught: str = ""
+
+
+class LineTracer:
+    """Follows the code in the files for which `is_own` is true. A debugger or a coverage tool rests meanwhile."""
+
+    def __init__(self, is_own: Callable[[str], bool]) -> None:
+        self._is_own = cache(is_own)
+        self._handlers: dict[str, _Handler] = {}
+        self._current: _Handler | None = None
+
+    def following(self, node: str, at_line: Callable[[str], None] | None) -> AbstractContextManager[None]:
+        """Record for a node. `at_line` is given each line before it runs, and "" when the node's own code is left."""
+        return _Tracing(self, self._handlers.setdefault(node, _Handler(at_line)))
+
+    def resting(self) -> AbstractContextManager[None]:
+        """Record nothing, while the bench does its own work in the middle of a handler."""
+        return nullcontext() if self._current is None else _Tracing(self, None)
+
+    def has_followed(self, node: str) -> bool:
+        """Whether there is a record for the node that was not taken yet."""
+        return node in self._handlers
+
+    def take(self, node: str) -> Followed:
+        """The calls and the exceptions that were recorded for the node, which are then forgotten."""
+        handler = self._handlers.pop(node, None)
+        if handler is None:
+            return Followed()
+        calls = (
+            Call(file, code, entry, depth, tuple(sorted(handler.lines.get(code) or {entry})))
+            for code, (file, entry, depth) in handler.entries.items()
+            if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # no module, and no body of a class
+        )
+        return Followed(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
+
+    def _enter(self, frame: FrameType, event: str, argument: Any) -> Any:
+        return self._step(frame, event, argument) if self._is_own(frame.f_code.co_filename) else None
+
+    def _step(self, frame: FrameType, event: str, argument: Any) -> Any:
+        handler, code = self._current, frame.f_code
+        if handler is None:
+            return self._step
+        if code not in handler.entries:
+            handler.entries[code] = file_of(frame), frame.f_lineno or code.co_firstlineno, self._depth(frame, handler)
+        if event == "line":
+            handler.lines.setdefault(code, set()).add(frame.f_lineno)
+        elif event == "exception":
+            kind, error = argument[:2]
+            handler.last_error = ""
+            if issubclass(kind, Exception) and not issubclass(kind, _ROUTINE):
+                words = f"{_in_words(error)} at {_line(frame)}"
+                handler.last_error = handler.errors.setdefault((kind, id(error)), words)
+        elif event == "return" and handler.last_error and not handler.uncaught and self._ends_task(frame):
+            handler.uncaught = f"{handler.last_error}, which ends {code.co_name}"
+        if handler.at_line is not None:
+            handler.at_line(_line(self._caller(frame) if event == "return" else frame))
+        return self._step
+
+    def _depth(self, frame: FrameType, handler: _Handler) -> int:
+        caller = self._caller(frame)
+        entry = None if caller is None else handler.entries.get(caller.f_code)
+        return 0 if entry is None else entry[2] + 1
+
+    def _ends_task(self, frame: FrameType) -> bool:
+        """Whether an exception leaves the frame, and no frame of the own code is above it."""
+        return opname[frame.f_code.co_code[frame.f_lasti]] not in _LEAVING and self._caller(frame) is None
+
+    def _caller(self, frame: FrameType) -> FrameType | None:
+        caller = frame.f_back
+        while caller is not None and not self._is_own(caller.f_code.co_filename):
+            caller = caller.f_back
+        return caller
+
+
+@dataclass
+class _Tracing:
+    """Replaces the trace function within a `with` block.
+
+    This must not be a generator: coverage.py would see it return without seeing it resume, and lose the caller's lines.
+    """
+
+    tracer: LineTracer
+    handler: _Handler | None
+
+    def __enter__(self) -> None:
+        self._previous_handler, self._previous_trace = self.tracer._current, sys.gettrace()
+        self.tracer._current = self.handler
+        sys.settrace(None if self.handler is None else self.tracer._enter)
+
+    def __exit__(self, *exception: object) -> None:
+        sys.settrace(self._previous_trace)
+        self.tracer._current = self._previous_handler
+
+
+def _line(frame: FrameType | None) -> str:
+    return "" if frame is None else f"{file_of(frame)}:{frame.f_lineno}"
+
+
+def _in_words(error: BaseException) -> str:
+    """The class of an exception with its plain argument. Its `__str__` is the user's code, and is not called."""
+    said = error.args[0] if len(error.args) == 1 and type(error.args[0]) in (str, int) else ""
+    return type(error).__name__ + (f" ({sanitize_text(str(said), 60)})" if said != "" else "")

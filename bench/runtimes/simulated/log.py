@@ -1,0 +1,92 @@
+"""The event log of a run: a rolling hash that two runs can be compared by, and the events themselves for people."""
+
+import hashlib
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import Any, Final
+
+import msgspec
+
+from splitbrain.errors import ContractError
+from splitbrain.reports.events.files import compressed, rows_in
+from splitbrain.reports.trace.steps import MOST
+from splitbrain.systems.codec import tag
+from splitbrain.systems.node import Message
+
+from .records import Record, readable
+
+CHUNK: Final = 1024
+
+
+class EventLog:
+    """Append-only; `pending` holds what is not hashed yet, and is flushed by its owner once it reaches CHUNK.
+
+    With `keep`, events are kept as they are. Once there are more than `most`, all of them are compressed lines.
+    """
+
+    def __init__(self, keep: bool, most: float = MOST) -> None:
+        self.pending: list[Record] = []
+        self._keep = keep
+        self._most = most
+        self._kept: list[Record] = []
+        self._compressed: list[bytes] = []
+        self._count = 0
+        self._hash = hashlib.blake2b(digest_size=16)
+        self._digest = -1, ""
+        """The last result of `hexdigest`, after the number of events at that time."""
+        self._encode = msgspec.msgpack.Encoder().encode
+
+    def flush(self) -> None:
+        """Hash what is pending, and keep it if a trace was asked for."""
+        self._hash.update(self._bytes())
+        self._count += len(self.pending)
+        if self._keep:
+            self._kept += self.pending
+        self.pending.clear()
+        if self._count > self._most:  # It takes a while: whoever interrupts it finds every event once.
+            parts = [self._kept[first : first + CHUNK] for first in range(0, len(self._kept), CHUNK)]
+            self._compressed += [compressed(readable(part)) for part in parts]
+            self._kept.clear()
+
+    def __len__(self) -> int:
+        return self._count + len(self.pending)
+
+    def hexdigest(self) -> str:
+        """The hash of everything up to now."""
+        if self._digest[0] != len(self):
+            whole = self._hash.copy()
+            whole.update(self._bytes())
+            self._digest = len(self), whole.hexdigest()
+        return self._digest[1]
+
+    @property
+    def kept(self) -> Iterator[Record]:
+        """All events as they were; none if no trace was asked for, or if there are so many that they are compressed."""
+        return iter(()) if self._compressed else self._latest()
+
+    @property
+    def compressed(self) -> Sequence[bytes]:
+        """All events as parts of a gzip file of lines; none as long as they are kept as they were."""
+        return (*self._compressed, compressed(readable(self._latest()))) if self._compressed else ()
+
+    def records(self) -> Iterator[dict[str, Any]]:
+        """The events as JSON-like records; none if no trace was asked for."""
+        return chain(chain.from_iterable(map(rows_in, self._compressed)), readable(self._latest()))
+
+    def _latest(self) -> Iterator[Record]:
+        return chain(self._kept, self.pending) if self._keep else iter(())
+
+    def _bytes(self) -> bytes:
+        try:
+            return self._encode(self.pending)
+        except (OverflowError, TypeError, ValueError):
+            raise self._unencodable() from None
+
+    def _unencodable(self) -> ContractError:
+        for time, _, node, src, subject, _ in self.pending:
+            try:
+                self._encode(subject)
+            except (OverflowError, TypeError, ValueError) as error:
+                what = tag(type(subject)) if isinstance(subject, Message) else "a value"
+                return ContractError(f"{src or node} sent {what} to {node} at {time} ns that has no encoding: {error}")
+        raise AssertionError("every event can be encoded by itself")

@@ -1,0 +1,420 @@
+"""The loop of the simulator, which takes events from a heap in virtual time and calls their handlers."""
+
+import heapq
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.fault import TriggerEvent
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.support import native
+from splitbrain.support.debugger import is_debugger_exit
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Message
+from splitbrain.systems.system import Monitor, Platform
+
+from ..actions import Completed, RuntimeEventQueue
+from ..crash import CrashError, NodeError, handler_error
+from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
+from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
+from .livelock import Pace
+from .log import CHUNK, EventLog
+from .monitors import Monitors
+from .programs import Programs
+
+
+class NativeContext(NodeContext):
+    """A context whose `send` and `set_timer` are native code."""
+
+    __slots__ = ()
+
+
+try:
+    from ._native import _loop
+    from ._native._loop import add_twins  # fails too if it was built from older sources
+except ImportError:
+    NATIVE = False
+else:
+    add_twins(NativeContext)
+    NATIVE = native.WANTED
+"""Whether native code is used."""
+
+MESSAGE: Final = 0
+TIMER: Final = 1
+SYNC: Final = 2
+CALL: Final = 3
+
+AT_OUTPUTS: Final = ("before_send", "after_send", "complete")
+"""The moments at which a trigger can stop a node between two outputs of one handler."""
+
+
+class Loop:
+    """Handles the events of some hosts, in order. `now` is the time in nanoseconds, `reports` what happened that the
+    runner must know.
+
+    Where native code was built, it does what happens at nearly every event (_native/binding.cpp): the same as the
+    methods of the same names here, to which it leaves the rest.
+    """
+
+    __slots__ = (
+        "__dict__", "_aims", "_armed", "_delays", "_heap", "_hosts", "_moments", "_monitors", "_pending",
+        "_pickle_nodes", "_root", "_sequence", "_syncs", "codec", "now", "reports",
+    )  # fmt: skip
+
+    _native = NATIVE
+    _held = Held
+
+    def __init__(
+        self,
+        hosts: Mapping[str, Host],
+        root: int,
+        *,
+        network: NetworkProfile,
+        monitors: Sequence[Monitor],
+        log: EventLog,
+        pickle_nodes: bool,
+        platform: Platform | None = None,
+    ) -> None:
+        self.now = 0
+        self._hosts = hosts
+        self.reports = RuntimeEventQueue()
+        self.codec: Codec | None = None
+        self._heap: list[tuple[Any, ...]] = _loop.Heap() if self._native else []
+        self._heappush = _loop.heappush if self._native else heapq.heappush
+        self.context = NativeContext if self._native else NodeContext
+        """The class of the contexts that handlers get."""
+        self._sequence = 0
+        """The number of the last event. It orders those of one time, so that the same seed gives the same run."""
+        self._log = log
+        self._pending = log.pending
+        self._root = root
+        self._delays = log_uniform(network.fastest, network.slowest)
+        self._syncs = log_uniform(network.fastest_sync, network.slowest_sync)
+        self._monitors = Monitors(monitors, self.reports, self._failed)
+        self._pickle_nodes = pickle_nodes
+        self._watched = pickle_nodes or bool(monitors)
+        self._platform = platform
+        self._aims: list[Callable[[Host, object], None]] = []
+        """The functions that look at each handler of a server to aim a fault, before its outputs leave."""
+
+    def attach(self, faults: FaultInjector) -> None:
+        """Tell the injector of the moments that triggers wait for."""
+        self._faults = faults
+        self._armed = faults.armed
+        self._moments = faults.moments
+        clients = sum(host.is_client for host in self._hosts.values())
+        self._pace = Pace(len(self._hosts) - clients, clients)
+
+    def redraw(self, root: int) -> None:
+        """Draw delays, and what faults do to messages and disks, from another source from now on."""
+        self._root = root
+
+    def run(self, until: int) -> None:
+        """Handle events in order, up to a time or to the first that is to be reported."""
+        if self._native:
+            _loop.run(self, until)
+            return
+        heap, hosts, pending, reports = self._heap, self._hosts, self._pending, self.reports
+        pop, deliver = heapq.heappop, self._deliver
+        while heap:
+            event = pop(heap)
+            time = event[0]
+            if time > until:
+                heapq.heappush(heap, event)
+                return
+            self.now = time
+            kind = event[2]
+            if kind == MESSAGE:
+                _, sequence, _, link, message, path, sent = event
+                if link.cuts:
+                    self._cut(sequence, link, message, path, sent)
+                else:
+                    deliver(hosts[link.dst], link.src, message, path, sent)
+            elif kind == TIMER:
+                self._expire(*event[3:])
+            elif kind == SYNC:
+                self._synced(*event[3:])
+            else:
+                event[3](*event[4])
+            if len(pending) >= CHUNK:
+                self._flush()
+            if reports:
+                return
+
+    def _deliver(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
+        if self._armed and not host.blocked:
+            self._fire("deliver", message, host)
+        if host.blocked:
+            return self._miss(host, src, message, path, sent)
+        self._pending.append((self.now, "deliver", host.name, src, message, sent))
+        try:
+            part = host.parts[path]
+            handler = part.handlers[type(message)]
+        except KeyError:
+            raise self._unhandled(host, src, message, path) from None
+        try:
+            handler(part.instance, part.context, src, message)
+        except Exception as error:
+            raise self._failed(host, handler, error) from error
+        self._settle(host, message)
+        return None
+
+    def _expire(self, host: Host, name: str, ticket: int) -> None:
+        timer = host.timers.get(name)
+        if timer is None or timer[0] != ticket:
+            return  # It was cancelled, or set anew: events stay in the heap, where they are hard to find.
+        if host.blocked:
+            host.backlog.append((self._expire, (host, name, ticket)))
+            return
+        del host.timers[name]
+        self._note("timer", host, name)
+        _, part, function, arguments = timer
+        self._handle(host, function, part.instance, part.context, *arguments)
+        self._settle(host, name)
+
+    def _synced(self, host: Host, epoch: int, mark: int) -> None:
+        if host.epoch != epoch or not host.parts:
+            return
+        host.disk.finish(mark)
+        self._note("sync", host, mark)
+        for entry in host.held:
+            if entry.waiting:
+                break
+        entry.waiting = False
+        if self._armed:
+            self._fire("sync_done", entry.event, host)
+        self._drain(host)
+
+    def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
+        try:
+            function(*arguments)
+        except Exception as error:
+            raise self._failed(host, function, error) from error
+
+    def _settle(self, host: Host, event: object) -> None:
+        """After a handler: let its outputs go, or hold them."""
+        if self._native:
+            _loop.settle(self, host, event)
+            return
+        if self._watched or self._armed or self._aims:
+            self._watch(host, event)
+        if host.mark is not None or host.held or host.blocked:
+            self._hold(host, event)
+        elif not self._moments.isdisjoint(AT_OUTPUTS):
+            self._release(host, host.outputs)
+        elif host.outputs:
+            self._emit(host, host.outputs)
+
+    def _watch(self, host: Host, event: object) -> None:
+        if not host.parts:
+            return
+        if self._pickle_nodes:
+            host.restore()
+        if host.is_client:
+            return
+        self._monitors.look(host, event)
+        for aim in self._aims:
+            aim(host, event)
+        if self._armed and host.parts and (role := host.believes()) != host.role:
+            host.role = role
+            self._faults.fire("role", role, host)
+
+    def _emit(self, host: Host, outputs: Outputs) -> None:
+        """Send messages, set timers and answer operations."""
+        if self._native:
+            _loop.emit(self, host, outputs)
+            return
+        now, root, delays = self.now, self._root, self._delays
+        for output in outputs:
+            kind = output[0]
+            if kind == SEND:
+                _, link, message, path, key = output
+                identity, n = key
+                key[1] = n + 1
+                # Not drawn in turn: to leave out one fault changes no delay of the messages that are still sent.
+                draw = hash((identity, n, root))
+                due = now + delays[draw & STEPS] + (draw >> 12 & JITTER)
+                if self.codec is not None:
+                    message = self._copied(host, message)
+                if link.faulty or link.ordered:
+                    self._send_along(link, message, path, identity, n, due)
+                else:
+                    self._sequence += 1
+                    self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
+            elif kind == SET:
+                _, name, ticket, delay = output
+                if host.wrong is not None:
+                    delay = host.wrong.takes(delay)
+                self._sequence += 1
+                self._heappush(self._heap, (now + delay, self._sequence, TIMER, host, name, ticket))
+            else:
+                self._answer(host, *output[1:])
+        outputs.clear()
+
+    def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+        """Send a message on a link on which faults act, or on which none overtakes another."""
+        if link.faulty:
+            parcel = (self._sequence + 1, message, path, self.now)
+            extras = link.copies(parcel, _type_of(message), identity, n, self._root)
+            if isinstance(extras, str):
+                self._sequence += 1
+                self._pending.append((self.now, extras, link.dst, link.src, message, self.now))
+                return
+            due += extras[0]
+            for extra in extras[1:]:
+                self._push(link, message, path, due + extra, self.now)
+        self._push(link, message, path, due, self.now)
+
+    def _push(self, link: Link, message: Message, path: str, due: int, sent: int) -> None:
+        if link.ordered:
+            due = link.in_order(due)
+        self._sequence += 1
+        self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, sent))
+
+    def _hold(self, host: Host, event: object) -> None:
+        """Keep a handler's outputs until its sync is done, and until those of earlier handlers have left.
+
+        So an answer after a sync means that its data is on disk, and a kill may fall into the time between. A node's
+        outputs leave in the order of its handlers: a later handler may answer what an earlier one wrote, which no other
+        node may know before it is on disk.
+        """
+        if not host.parts:
+            return  # it did not survive the handler
+        mark, outputs = host.mark, host.outputs
+        host.mark, host.outputs = None, []
+        if mark is None and not outputs:
+            return
+        host.held.append(Held(mark is not None, outputs, event))
+        if mark is None:
+            return
+        done = self.now + pick(self._syncs, host.key, host.syncs, self._root)
+        host.syncs += 1
+        if done > host.last_sync:
+            host.last_sync = done
+        self._sequence += 1
+        self._heappush(self._heap, (host.last_sync, self._sequence, SYNC, host, host.epoch, mark))
+        if self._armed:
+            self._fire("sync_start", event, host)
+
+    def _release(self, host: Host, outputs: Outputs) -> None:
+        """Emit one by one, where a trigger may strike in between; what a paused node has not sent yet, it keeps."""
+        for position, output in enumerate(outputs):
+            sends = output[0] == SEND
+            if sends:
+                self._fire("before_send", output[2], host)
+            if not host.blocked:
+                self._emit(host, [output])
+                position += 1
+                if sends:
+                    self._fire("after_send", output[2], host)
+            if host.blocked:
+                if host.parts and outputs[position:]:
+                    host.held.appendleft(Held(False, outputs[position:], None))
+                break
+        outputs.clear()
+
+    def _drain(self, host: Host) -> None:
+        """Let go, in order, all held outputs that wait for nothing any more."""
+        held, armed = host.held, self._armed
+        while held and not held[0].waiting and not host.blocked:
+            outputs = held.popleft().outputs
+            if armed:
+                self._release(host, outputs)
+            else:
+                self._emit(host, outputs)
+
+    def _answer(self, host: Host, op: Invocation, outcome: Any, output: Any, error: str | None) -> None:
+        if op.operation != host.open:
+            return None  # It was answered before, or the runner has given it up.
+        host.open = None
+        self._note("complete", host, (op.operation, outcome, output, error))
+        if op.operation < 0:
+            return self._faults.administered(op, outcome, output, error)
+        self.reports.append(Completed(op.operation, outcome, output, error))
+        if self._armed:
+            self._faults.fire("complete", op.f, host)
+        return None
+
+    def _cut(self, sequence: int, link: Link, message: Message, path: str, sent: int) -> None:
+        """A message arrives over a link that is cut."""
+        fate = link.drop((sequence, message, path, sent))
+        self._pending.append((self.now, fate, link.dst, link.src, message, sent))
+
+    def _miss(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
+        """A message for a node that is paused waits; for one that is down, it is lost."""
+        if host.parts:
+            host.backlog.append((self._deliver, (host, src, message, path, sent)))
+            return
+        self._pending.append((self.now, "drop", host.name, src, message, sent))
+        answer = None if self._platform is None else self._platform.unheard(message)
+        if answer is not None:
+            link = host.links[src]
+            key = link.keys.get(type(answer)) or link.key_of(type(answer))
+            self._emit(host, [(SEND, link, answer, path, key)])
+
+    def _fire(self, moment: TriggerEvent, event: object, host: Host) -> None:
+        if moment in self._moments:
+            self._faults.fire(moment, _type_of(event), host)
+
+    def _note(self, kind: str, host: Host, subject: object) -> None:
+        self._pending.append((self.now, kind, host.name, None, subject, self.now))
+
+    def _flush(self) -> None:
+        """Hash the events so far, and see whether time passes."""
+        self._check_pace()
+        self._log.flush()
+
+    def _check_pace(self) -> None:
+        """Raise ContractError, naming the handler, if somebody keeps the run so busy that time hardly passes."""
+        found = self._pace.culprit(self._pending, len(self._heap))
+        if found is None:
+            return
+        (time, kind, node, src, subject, _), pace = found
+        path, _, name = _type_of(subject).rpartition("/")
+        handler = f"on_timer_{name}" if kind == "timer" else f"on_{name}"
+        part = self._hosts[node].parts.get(path)
+        where = f"{node}: {type(part.instance).__qualname__}.{handler}" if part else node
+        what = (
+            f"timer {name!r} goes off {pace}: its delay is in nanoseconds, 1_000_000 for a millisecond"
+            if kind == "timer"
+            else f"{name} comes {pace}, now from {src}: do nodes answer each other without end?"
+        )
+        origin = Origin(CRASH, error="livelock")
+        raise CrashError(f"{where} at {time} ns keeps the run busy, so that time hardly passes: {what}", origin)
+
+    def _copied(self, host: Host, message: Message) -> Message:
+        assert self.codec is not None
+        try:
+            return self.codec.decode(self.codec.encode(message))[1]
+        except ContractError as error:
+            raise ContractError(f"{host.name} at {self.now} ns: {error}") from error
+
+    def _unhandled(self, host: Host, src: str, message: Message, path: str) -> ContractError:
+        name = type(message).__name__
+        if path not in host.parts:
+            return ContractError(f"{src} sent a {name} to {host.name}, which has no nested node {path!r}")
+        node = type(host.parts[path].instance).__qualname__
+        origin = Origin(CRASH, f"{node}.on_{name}", "missing handler")
+        return CrashError(f"{src} sent a {name} to {host.name}, but {node} has no method on_{name}", origin)
+
+    def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
+        """One line for the user; the traceback goes to the node's log."""
+        if is_debugger_exit(error):
+            raise KeyboardInterrupt
+        if isinstance(error, HandlerError):
+            host.write(str(error))
+            return NodeError(str(error), host.name)
+        for line in "".join(traceback.format_exception(error)).splitlines():
+            host.write(line)
+        name = "" if isinstance(self._platform, Programs) else getattr(function, "__qualname__", str(function))
+        return handler_error(host.name, name, self.now, error)
+
+
+def _type_of(event: object) -> str:
+    """What a trigger calls the event: a message's class, an operation's f, a timer's name, or "start"."""
+    if isinstance(event, Message):
+        return type(event).__name__
+    return event.f if isinstance(event, Invocation) else str(event)

@@ -1,0 +1,331 @@
+"""Records the state changes, messages and timers of each handler in a simulated run.
+
+This takes time and memory, so a run is observed only when it is repeated to be explained. The observer does not change
+the run, and the event log has the same hash.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
+from math import inf
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.injection.injector import FaultInjector
+from splitbrain.reports.events.schema import FinalState
+from splitbrain.reports.trace.steps import Change, FileWrite, RecordedSteps, State, Step
+from splitbrain.support.tracebacks import is_own
+from splitbrain.systems.node import Message, Node
+
+from ..actions import InvariantBroken
+from ..nodes.host import SEND, SET, Handler, Host
+from .changes import changed, frozen
+from .file_history import FileHistory
+from .line_tracer import Followed, LineTracer
+from .loop import MESSAGE
+from .programs import Programs
+from .records import Record
+from .simulator import Simulator
+from .write_lines import WriteLines
+
+Window = tuple[float, float]
+
+
+class Observation(msgspec.Struct, frozen=True, gc=False):
+    """What a handler did, beside what the event log says."""
+
+    role: str = ""
+    changes: tuple[Change, ...] = ()
+    outputs: tuple[tuple[Any, ...], ...] = ()
+    synced: bool = False
+    after_sync: tuple[str, ...] = ()
+    syncs: tuple[FileWrite, ...] = ()
+    files: tuple[FileWrite, ...] = ()
+    output_lines: tuple[str, ...] = ()
+    logged: tuple[str, ...] = ()
+    code: Followed = Followed()
+
+
+NOTHING: Final = Observation()
+_WHOLE_RUN: Final = (0, inf)
+
+
+class ObservedSimulator(Simulator):
+    """A simulator that remembers what each handler did, by the position of its event in the log."""
+
+    _native = False  # which would not tell of handlers
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.observations: dict[int, Observation] = {}
+        self._windows: Sequence[Window] = (_WHOLE_RUN,)
+        """States and lines are recorded only between these times (nanoseconds), because that takes most of the time."""
+        self.check: Callable[[], None] = lambda: None
+        """Is called before each event that the simulator handles, and may raise to end the run."""
+        self._programs = self._platform if isinstance(self._platform, Programs) else None
+        self._tracer = LineTracer(is_own if self._programs is None else self._programs.is_own)
+        self._known: dict[str, State] = {}
+        """The state of each node after its last handler in the current window. A kill leaves the memory here."""
+        self._snapshots: dict[Window, dict[str, State]] = {}
+        self._positions: dict[tuple[str, object], int] = {}
+        self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
+        """For each program, the file operations that were observed, by the keys of its storage."""
+        self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
+        self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
+        self._logged: defaultdict[str, int] = defaultdict(int)
+        self._begun: dict[str, int] = {}
+        """The positions of events whose handlers go on after they have let something go, by node."""
+
+    @property
+    def observed(self) -> RecordedSteps:
+        return RecordedSteps(_steps_of(tuple(self._log.kept), self.observations), self._snapshots, self._positions)
+
+    def limit_to(self, windows: Sequence[Window]) -> None:
+        """Observe only these disjoint windows. The nodes have booted by now, which was observed in any case."""
+        booting = [last for first, last in windows if first <= self.now]
+        initial = (0, max([self.now, *booting]))
+        self._windows = (initial, *(window for window in windows if window[0] > self.now))
+        self._snapshots = {initial: self._snapshots[_WHOLE_RUN]}
+
+    def mark(self, what: str, unit: int | None) -> None:
+        """Note the position of an action of the nemesis. An entry in the event log would change its hash."""
+        self._positions.setdefault((what, unit), len(self._log))
+
+    def last_state(self, name: str) -> FinalState:
+        """What a node waits for now."""
+        host = self._hosts[name]
+        if not host.up:
+            return FinalState(name, is_up=False)
+        coming = sum(event[2] == MESSAGE and event[3].dst == name for event in self._heap) + len(host.backlog)
+        waits = () if self._programs is None else tuple(self._programs.waits(host.node))
+        return FinalState(name, True, tuple(host.timers), coming, waits)
+
+    def start(self, name: str) -> None:
+        self._is_watching()  # A window's snapshot must not see the new memory.
+        super().start(name)
+
+    def kill(self, name: str, family: Family = "kill") -> None:
+        """Note what the disk has lost, too."""
+        host, is_watching = self._hosts[name], self._is_watching()
+        disk = self._disk(host)
+        operations = self._histories[name].operations | self._files[name]
+        written = dict(host.disk.visible)
+        super().kill(name, family)
+        self._histories[name] = FileHistory()
+        left = self._disk(host)
+        if is_watching:
+            disk = self._known[name].disk
+            self._known[name] = replace(self._known[name], disk=left)
+        kept = {key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))}
+        self._files[name] = {key: file for key, file in self._files[name].items() if key in kept}
+        self.observations[len(self._log) - 1] = Observation(
+            changes=tuple(self._write_lines[name].added_to(changed((), disk, left, stored=True))),
+            files=tuple(file for key, file in operations.items() if key not in kept),
+        )
+
+    def let_go(self, host: Host) -> None:
+        position = self._begun.setdefault(host.name, len(self._log) - 1)
+        super().let_go(host)
+        self._begun[host.name] = position
+
+    def _deliver(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
+        self.check()
+        with self._following(host):
+            super()._deliver(host, src, message, path, sent)
+
+    def _expire(self, host: Host, name: str, ticket: int) -> None:
+        self.check()
+        super()._expire(host, name, ticket)
+
+    def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
+        with self._following(host):
+            super()._handle(host, function, *arguments)
+
+    def _fire(self, *arguments: Any) -> None:
+        with self._tracer.resting():
+            super()._fire(*arguments)
+
+    def _settle(self, host: Host, event: object) -> None:
+        position = self._begun.pop(host.name, len(self._log) - 1)
+        with self._tracer.resting():
+            if host.parts:
+                self._observe(host, position, "" if host.is_client else host.believes())
+            if not self._letting_go:
+                self._take_lines(host, position)
+            super()._settle(host, event)
+        for report in self.reports:
+            if isinstance(report, InvariantBroken):
+                self._positions.setdefault(("invariant", report.monitor), position + 1)
+
+    def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
+        """Note what the handler has changed up to its exception. Its messages never leave."""
+        position = self._begun.pop(host.name, len(self._log) - 1)
+        with self._tracer.resting():
+            if host.parts and self._tracer.has_followed(host.name):
+                host.outputs, host.mark = [], None
+                self._observe(host, position, "")
+                self._take_lines(host, position)
+            return super()._failed(host, function, error)
+
+    def _is_watching(self) -> bool:
+        """Whether the time is in a window. The first call in a window takes its snapshot."""
+        for window in self._windows:
+            if window[0] <= self.now <= window[1]:
+                if window not in self._snapshots:
+                    self._known = {
+                        name: State(self._frozen_memory(host), self._disk(host)) for name, host in self._hosts.items()
+                    }
+                    self._snapshots[window] = dict(self._known)
+                return True
+        return False
+
+    def _following(self, host: Host) -> AbstractContextManager[None]:
+        if not self._is_watching() or not host.up:
+            return nullcontext()
+        if self._programs is None:
+            return self._tracer.following(host.name, partial(self._write_lines[host.name].at_line, host))
+        return self._tracer.following(host.name, partial(self._programs.at_line, host.node))
+
+    def _take_lines(self, host: Host, position: int) -> None:
+        code = self._tracer.take(host.name)
+        if code.calls and position in self.observations:
+            self.observations[position] = replace(self.observations[position], code=code)
+
+    def _observe(self, host: Host, position: int, role: str) -> None:
+        before, is_watching = self.observations.get(position, NOTHING), self._is_watching()
+        files = self._new_files(host) if is_watching else ()
+        changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
+        logged = host.lines[self._logged[host.name] :] if is_watching else []
+        self._logged[host.name] = len(host.lines)
+        has_synced = host.mark is not None and self._programs is None
+        self.observations[position] = Observation(
+            role,
+            before.changes + changes,
+            before.outputs + tuple(host.outputs),
+            before.synced or has_synced,
+            host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
+            before.syncs + tuple(self._synced_files(host)),
+            before.files + files,
+            before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
+            before.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
+        )
+
+    def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
+        """The changes of memory and disk since the node's last handler."""
+        known = self._known[host.name]
+        # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
+        memory = known.memory if self._letting_go and self._programs else self._frozen_memory(host)
+        disk = self._disk(host) if self._programs is None or has_new_files else known.disk
+        self._known[host.name] = State(memory, disk)
+        stored = self._write_lines[host.name].added_to(changed((), known.disk, disk, stored=True))
+        return (*changed((), known.memory, memory), *stored)
+
+    def _disk(self, host: Host) -> Mapping[str, object]:
+        if self._programs is None:
+            return dict(host.disk.visible)
+        history = self._histories[host.name]
+        history.read(host.disk.visible)
+        return history.state
+
+    def _new_files(self, host: Host) -> tuple[FileWrite, ...]:
+        """The file operations that a program has made since its last handler."""
+        if self._programs is None:
+            return ()
+        history = self._histories[host.name]
+        new = {
+            key: replace(history.operations[key], line=self._programs.line_of_write(host.node, str(key)))
+            for key in history.read(host.disk.visible)
+        }
+        self._files[host.name] |= new
+        return tuple(new.values())
+
+    def _synced_files(self, host: Host) -> Iterator[FileWrite]:
+        files = self._files[host.name]
+        for key in () if host.mark is None or not files else host.disk.covered_by(host.mark):
+            if key in files and not files[key].syncing:
+                yield files[key]
+                files[key] = replace(files[key], syncing=True)
+
+    def _frozen_memory(self, host: Host) -> dict[str, object]:
+        seen = {id(part.instance) for part in host.parts.values()}
+        return {
+            f"{path}/{name}" if path else name: frozen(value, seen)
+            for path, part in host.parts.items()
+            for name, value in self._memory(part.instance).items()
+            if name != "subnodes"
+        }
+
+    def _memory(self, node: Node) -> Mapping[str, object]:
+        return vars(node) if self._platform is None else self._platform.memory(node)
+
+
+class ObservedInjector(FaultInjector):
+    """Marks the position of each start and end of a fault, before its effects on nodes."""
+
+    def begin(self, unit: Unit) -> None:
+        self._mark("start", unit.fault.unit)
+        super().begin(unit)
+
+    def undo(self, unit: int) -> None:
+        self._mark("stop", unit)
+        super().undo(unit)
+
+    def heal(self) -> None:
+        self._mark("heal", None)
+        super().heal()
+
+    def _mark(self, what: str, unit: int | None) -> None:
+        assert isinstance(self._time, ObservedSimulator)
+        self._time.mark(what, unit)
+
+
+def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
+    """The events of a run in order, each with what its handler did, and with the step that caused it."""
+    senders: defaultdict[tuple[int, str, str], list[int]] = defaultdict(list)
+    setters: dict[tuple[str, str], int] = {}
+    steps: list[Step] = []
+    for position, (time, kind, node, src, subject, sent) in enumerate(records):
+        seen = observations.get(position, NOTHING)
+        cause = None
+        if isinstance(subject, Message) and src is not None:
+            sending = senders.get((id(subject), src, node), ())
+            cause = next((one for one in reversed(sending) if steps[one].time <= sent), None)
+        elif kind == "timer":
+            cause = setters.get((node, str(subject)))
+        outputs = seen.outputs
+        for output in outputs:
+            if output[0] == SEND:
+                senders[id(output[2]), node, output[1].dst].append(position)
+            elif output[0] == SET:
+                setters[node, output[1]] = position
+        with_lines = zip(outputs, seen.output_lines, strict=True)
+        steps.append(
+            Step(
+                position=position,
+                time=time,
+                kind=kind,  # type: ignore[arg-type]  # as the simulator notes them
+                node=node,
+                src=src or "",
+                subject=subject,
+                sent=sent,
+                caused_by=cause,
+                role=seen.role,
+                changes=seen.changes,
+                sends=tuple((output[1].dst, output[2], line) for output, line in with_lines if output[0] == SEND),
+                synced=seen.synced,
+                after_sync=seen.after_sync,
+                syncs=seen.syncs,
+                calls=seen.code.calls,
+                errors=seen.code.errors,
+                uncaught=seen.code.uncaught,
+                files=seen.files,
+                logged=seen.logged,
+            )
+        )
+    return tuple(steps)

@@ -1,0 +1,338 @@
+"""The simulated world, as the runner drives it (bench/runtimes/actions.py)."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import partial
+from math import inf
+from typing import Any, Self
+
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.fault import Trigger, Unit
+from splitbrain.nemesis.injection.injector import ADMIN, FaultInjector
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.nemesis.injection.primitives import FaultPrimitives
+from splitbrain.reports.events.schema import FinalState
+from splitbrain.reports.model.record import Finding
+from splitbrain.reports.model.server_record import role_spans
+from splitbrain.reports.trace.steps import MOST, RecordedSteps
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import derive
+from splitbrain.systems.system import Deployment, FaultModel, Monitor, Remarks
+
+from ...definition.moves import parse
+from ..actions import Action, Arm, Healed, RuntimeEvent
+from ..assertions.collector import Collector
+from ..base import BaseRuntime
+from ..nodes.determinism_guard import Guard, hold, release
+from ..nodes.host import Host, nested
+from ..nodes.links import Link, NetworkProfile
+from ..runtime import RuntimeLog, RuntimeRecord
+from .changes import frozen
+from .log import EventLog
+from .observer import ObservedInjector, ObservedSimulator
+from .programs import Programs
+from .shared_state import Shared
+from .simulator import SimulatedClient, Simulator
+from .steering import Steering
+
+_NEVER = 1 << 63
+_OURS = __name__.partition(".")[0]
+"""The package whose systems share nothing, which a test proves."""
+
+_DEFAULT = NetworkProfile()
+
+
+class _ObservedSteering(ObservedSimulator, Steering):
+    """Follows a trace, and records the effects of each handler."""
+
+
+class Simulation(BaseRuntime[FaultInjector]):
+    """A deployment and its clients c0, c1, …, run in virtual time from one seed.
+
+    `model` bounds the faults, unless `beyond_tolerance`; `monitors` watch the servers. `codec` sends every message
+    through bytes and back, `pickle_nodes` does the same to a node's memory after each handler: both find nodes that
+    share what they may not. `trace` keeps the events for people; they are hashed in any case. An `observed` run
+    records what each handler did, which takes several times as long. The run begins with the trace `moves`.
+
+    `perform` acts at once, `advance` lets time pass. Both raise ContractError, naming node, handler and time, for
+    what a handler does or raises that it may not.
+    """
+
+    restart = 0
+
+    def __init__(
+        self,
+        deployment: Deployment,
+        clients: int,
+        seed: int,
+        *,
+        model: FaultModel,
+        monitors: Sequence[Monitor] = (),
+        network: NetworkProfile = _DEFAULT,
+        codec: bool = False,
+        trace: bool = True,
+        beyond_tolerance: bool = False,
+        pickle_nodes: bool = False,
+        observed: bool = False,
+        moves: Sequence[str] = (),
+    ) -> None:
+        self._log = EventLog(trace, inf if observed else MOST)
+        self._platform = deployment.platform
+        self._remarks = Remarks()
+        self._guard: AbstractContextManager[object] = self._platform or Guard()
+        self._collections = rare_collections()
+        self._hosts: dict[str, Host] = {}
+        kinds = (Steering, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
+        self._simulator = simulator = kinds[observed](
+            self._hosts,
+            derive(seed, "network"),
+            network=network,
+            monitors=monitors,
+            log=self._log,
+            pickle_nodes=pickle_nodes,
+            platform=self._platform,
+        )
+        if isinstance(self._platform, Programs):
+            self._assertions = Collector(lambda: simulator.now)
+            self._platform.report_to(self._assertions)
+        simulator.loses_unsent = model.sockets
+        makers: dict[str, Callable[[], Node]] = dict(deployment.servers)
+        threads = [f"c{thread}" for thread in range(clients)]
+        makers |= dict.fromkeys(threads, deployment.client)
+        if deployment.admin is not None:
+            makers[ADMIN] = deployment.admin
+        for name, make in makers.items():
+            host = Host(name, make, seed, self._simulator, is_client=name not in deployment.servers)
+            host.let_go = partial(self._simulator.let_go, host)
+            host.context = self._simulator.context
+            self._hosts[name] = host
+        callers = {name: SimulatedClient(simulator, host) for name, host in self._hosts.items() if host.is_client}
+        self._clients = [callers[name] for name in threads]
+        for host in self._hosts.values():
+            host.links = {
+                name: Link(host.name, name, ordered=model.fifo, reliable=model.reliable) for name in self._hosts
+            }
+        levers = FaultPrimitives(
+            time=simulator,
+            servers=simulator,
+            links=simulator,
+            clocks=simulator,
+            admin=callers.get(ADMIN),
+            sent=partial(_classes_sent, self._hosts),
+        )
+        self._injector = (ObservedInjector if observed else FaultInjector)(
+            levers,
+            simulator.reports,
+            groups=deployment.groups,
+            clients=tuple(callers),
+            model=model,
+            seed=seed,
+            beyond_tolerance=beyond_tolerance,
+        )
+        simulator.attach(self._injector)
+        if codec:
+            self._simulator.codec = Codec({type(node) for make in makers.values() for _, node in nested("", make())})
+        self._boot()
+        if isinstance(self._simulator, Steering):
+            self._simulator.follow(parse(moves))
+        nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
+        self._shared = Shared(makers.values(), nodes, trusted=[_OURS])
+        self._check_every = min(4 + self._shared.size // 16, 50)
+        self._unseen = 0
+
+    def __enter__(self) -> Self:
+        """Keep handlers from the machine's clock and randomness for a whole run: quicker than anew at each step."""
+        self._collections.__enter__()
+        if isinstance(self._guard, Guard):
+            hold(self)
+            self._guard.lasting = True
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._collections.__exit__(None, None, None)
+        if isinstance(self._guard, Guard):
+            self._guard.lasting = False
+            release(self)
+        if self._platform is None:
+            return
+        try:
+            self._remarks = self._platform.close(self.nodes.values())
+        finally:
+            self._platform.__exit__()
+
+    @property
+    def now(self) -> int:
+        """Virtual time, nanoseconds from the start of the run."""
+        return self._simulator.now
+
+    def perform(self, action: Action) -> None:
+        """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        if isinstance(action, Arm) and isinstance(action.fault.at, Trigger) and action.fault.at.moment == "writes":
+            self._simulator.watch_writes()
+        with self._guard:
+            super().perform(action)
+
+    def begin(self, unit: Unit) -> None:
+        """Begin a fault whose targets are chosen already."""
+        with self._guard:
+            self._injector.begin(unit)
+
+    def advance(self, until: int | None) -> list[RuntimeEvent]:
+        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
+
+        Returns its reports, or [] if there are none up to `until`, or if nothing is left to happen.
+        """
+        simulator = self._simulator
+        self._unseen += 1
+        if self._unseen > self._check_every:
+            self._unseen = 0
+            self._shared.check()
+        if not simulator.reports:
+            with self._guard:
+                simulator.run(_NEVER if until is None else until)
+                if simulator.reports:
+                    self._injector.note_roles()
+        if not simulator.reports and until is not None:
+            simulator.now = max(simulator.now, until)
+        return simulator.reports.take()
+
+    def redraw(self, seed: int) -> None:
+        """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""
+        self._simulator.redraw(derive(seed, "network"))
+        for host in self._hosts.values():
+            host.random.seed(derive(seed, "node", host.name))
+
+    def findings(self) -> tuple[Finding, ...]:
+        """None, because monitors report at once. Raises ContractError if one of the last messages has no encoding."""
+        self.event_log_hash()
+        return ()
+
+    def record(self) -> RuntimeRecord:
+        """The warnings are the platform's, and one if the nodes could not follow the trace."""
+        skipped = self._simulator.skipped if isinstance(self._simulator, Steering) else ()
+        reason = (
+            "because the nodes now send different messages or set different timers; explore again to find a new trace"
+        )
+        lost = [f"step {step} of the trace could not be replayed, {reason}" for step in skipped[:1]]
+        try:
+            digest = self.event_log_hash()
+        except ContractError:
+            digest = ""
+        trace = RuntimeLog(
+            events=self._log.records,
+            compressed=self._log.compressed,
+            count=self.events,
+            hash=digest,
+            unseeded=self._remarks.unseeded,
+        )
+        warnings, roles = (*self._remarks.warnings, *lost), role_spans(self._injector.role_changes, self.now)
+        links = (link for host in self._hosts.values() for link in host.links.values())
+        affected = [message for link in links for message in link.affected_messages()]
+        record = RuntimeRecord(
+            effects=self.effects,
+            warnings=warnings,
+            logs=self.logs,
+            roles=roles,
+            trace=trace,
+            affected_messages=affected,
+        )
+        return record if self._assertions is None else self._assertions.added_to(record, self.now)
+
+    @property
+    def logs(self) -> dict[str, list[str]]:
+        """The lines that each node logged."""
+        return {name: host.lines for name, host in self._hosts.items()}
+
+    @property
+    def nodes(self) -> dict[str, Node]:
+        """All nodes that are up, to be looked at only."""
+        return {name: host.node for name, host in self._hosts.items() if host.parts}
+
+    @property
+    def events(self) -> int:
+        """How many events there were up to now."""
+        return len(self._log)
+
+    @property
+    def trace(self) -> Iterator[dict[str, Any]]:
+        """The events in order, as JSON-like records."""
+        return self._log.records()
+
+    def observe_states(self, windows: Sequence[tuple[float, float]], check: Callable[[], None]) -> None:
+        """Limit the times (nanoseconds) in which an observed run records state changes. `check` may raise to end it."""
+        assert isinstance(self._simulator, ObservedSimulator)
+        self._simulator.limit_to(windows)
+        self._simulator.check = check
+
+    def last_states(self) -> tuple[FinalState, ...]:
+        """The servers of an observed run as they are now."""
+        assert isinstance(self._simulator, ObservedSimulator)
+        with self._guard:
+            return tuple(self._simulator.last_state(name) for name, host in self._hosts.items() if not host.is_client)
+
+    @property
+    def observed(self) -> RecordedSteps:
+        """The events of an observed run in order, with what their handlers did."""
+        assert isinstance(self._simulator, ObservedSimulator)
+        return self._simulator.observed
+
+    def event_log_hash(self) -> str:
+        """A hash of all events up to now: equal for equal runs."""
+        return self._log.hexdigest()
+
+    def roles(self) -> dict[str, str]:
+        """What each server that is up believes to be."""
+        return self._injector.roles()
+
+    def sent(self, senders: Iterable[str], receivers: Sequence[str]) -> int:
+        """The number of messages that these nodes have sent to those nodes."""
+        links = [self._hosts[src].links[dst] for src in senders for dst in receivers]
+        return sum(count for link in links for _, count in link.keys.values())
+
+    def size(self, name: str) -> int:
+        """The length of the memory and the disk of a running node, written out as text."""
+        host = self._hosts[name]
+        memory = frozen(host.node, set(), 20) if self._platform is None else self._platform.memory(host.node)
+        return len(repr((memory, host.disk.visible)))
+
+    def epoch(self, name: str) -> int:
+        """The number of restarts of a node."""
+        return self._hosts[name].epoch
+
+    def _listen(self, count: PacketCount) -> None:
+        self._simulator.listen(count)
+
+    def _heal(self) -> None:
+        super()._heal()
+        self._simulator.reports.append(Healed())
+
+    def _boot(self) -> None:
+        with self._guard:
+            platform, simulator = self._platform, self._simulator
+            try:
+                for name in self._hosts:
+                    simulator.start(name)
+                while platform is not None and platform.starting:
+                    later = simulator.now + MILLISECOND
+                    simulator.run(later)
+                    simulator.now = later
+            except BaseException as error:
+                if platform is not None:
+                    platform.close(self.nodes.values())
+                self._explain(error)
+                raise
+            if platform is not None:
+                platform.__enter__()  # until `__exit__`: in a gap, the garbage collector would close sockets of nodes
+
+
+def _classes_sent(hosts: Mapping[str, Host]) -> Counter[str]:
+    """The number of messages so far, by the name of their class."""
+    sent = Counter[str]()
+    for host in hosts.values():
+        for link in host.links.values():
+            sent.update({message.__name__: count for message, (_, count) in link.keys.items()})
+    return sent

@@ -1,0 +1,311 @@
+"""The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause."""
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.injection.disk_after_kill import after_kill
+from splitbrain.nemesis.injection.packet_count import PacketCount
+from splitbrain.systems.node import ClientNode, Message
+from splitbrain.systems.storage import Disk, kind_of_write
+
+from ..actions import PacketArrived
+from ..nodes.host import SEND, Host
+from ..nodes.links import Link, Parcel, chance, pick, place
+from .loop import CALL, MESSAGE, TIMER, Loop
+from .old_messages import OldDatagrams, OldMessages, Received
+from .redelivery import Redelivery, Sent
+from .write_watch import Writes, WriteWatch
+
+POWER_FAILURES = 3 / 4
+"""The share of the kills of a service that take its machine too. After the others the kernel goes on sending."""
+_UNSENT = -2
+"""Tells this draw from the draws of what the disk loses."""
+
+
+class Simulator(Loop):
+    """Nodes in virtual time, which take operations and faults between two events.
+
+    It is the levers `Time`, `Servers`, `Links` and `Clocks` (nemesis/injection/primitives.py).
+    """
+
+    loses_unsent = False
+    """Whether a kill may lose the data that a service has sent into a partition."""
+    _write_watch: WriteWatch | None = None
+    _writes: Writes | None = None
+    """The writes of the handler that is ending, while a trigger may fire in them."""
+    _letting_go = False
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._old: dict[int, OldMessages | OldDatagrams] = {}
+        self._redeliveries: dict[int, Redelivery] = {}
+
+    def watch_writes(self) -> None:
+        """Report the moment `writes` from now on."""
+        if self._write_watch is None:
+            describe = kind_of_write if self._platform is None else self._platform.kind_of_write
+            self._write_watch = WriteWatch(self._hosts.values(), describe)
+            self._aims.append(self._aim_at_writes)
+
+    def listen(self, count: PacketCount) -> None:
+        """Tell the count of each message between servers from now on, and of what its handler sends."""
+        count.servers = self.seen
+        self._aims.append(partial(self._count_message, count))
+
+    @property
+    def seen(self) -> Mapping[str, Host]:
+        return {name: host for name, host in self._hosts.items() if not host.is_client}
+
+    def standstill(self) -> AbstractContextManager[None]:
+        """Do nothing: between two events all nodes stand still."""
+        return nullcontext()
+
+    def invoke(self, host: Host, op: Invocation) -> None:
+        """Hand an operation to a client."""
+        host.open = op.operation
+        if self._armed and op.operation >= 0:
+            self._faults.fire("invoke", op.f, host)
+        self._note("invoke", host, op)
+        node = host.node
+        assert isinstance(node, ClientNode)
+        self._handle(host, type(node).on_invoke, node, host.parts[""].context, op)
+        self._settle(host, op)
+
+    def start(self, name: str) -> None:
+        """Boot a node, nested nodes first, as one handler."""
+        host = self._hosts[name]
+        parts = host.boot()
+        self._note("start", host, host.epoch)
+        for part in parts:
+            self._handle(host, type(part.instance).start, part.instance, part.context)
+        self._settle(host, "start")
+
+    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
+        """Call the function after `delay` nanoseconds, between two events."""
+        self._sequence += 1
+        self._heappush(self._heap, (self.now + delay, self._sequence, CALL, function, arguments))
+
+    def kill(self, name: str, family: Family = "kill") -> None:
+        """Take a node's memory, timers and held outputs, and of its unsynced writes none or all after some point.
+
+        Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part.
+        """
+        host = self._hosts[name]
+        unsynced = host.disk.unsynced
+        self._damage(host, family)
+        if self.loses_unsent and chance(host.key, host.epoch, self._root, _UNSENT) < POWER_FAILURES:
+            for link in host.links.values():
+                link.lose_unsent()
+        self._stop(host, family)
+        self._note("kill", host, unsynced)
+
+    def drift(self, name: str, gain: int) -> None:
+        """Have a node's clock run faster than time, by parts per billion, from now on; its timers run on it."""
+        host = self._hosts[name]
+        clock = host.go_wrong()
+        others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
+        mine = [event for event in self._heap if event[3] is host and event[2] == TIMER]
+        left = [clock.passes(event[0] - self.now) for event in mine]
+        clock.run(gain)
+        self._heap.clear()
+        for event in others:
+            self._heappush(self._heap, event)
+        for event, time in zip(mine, left, strict=True):
+            self._heappush(self._heap, (self.now + clock.takes(time), *event[1:]))
+        self._note("clock", host, gain)
+
+    def jump(self, name: str, step: int) -> None:
+        """Have a node's clock step; its timers do not notice."""
+        host = self._hosts[name]
+        host.go_wrong().step += step
+        self._note("clock", host, step)
+
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        self._hosts[src].links[dst].cut(effect)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        if fault.family != "old-messages":
+            self._hosts[src].links[dst].disturb(fault, effect)
+            return
+        if fault.delay and self._platform is None:
+            self._start_redelivery(self._hosts[src].links[dst], fault, effect)
+            return
+        if not self._old:
+            self._aims.insert(0, self._repeat_old)
+        if fault.unit not in self._old:
+            self._old[fault.unit] = (OldMessages if self._platform is None else OldDatagrams)(fault, effect)
+        self._old[fault.unit].links.add((src, dst))
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        """Send what the unit kept back on its way. A link that was held releases one message after the other."""
+        if self._old.pop(unit, None) and not self._old:
+            self._aims.remove(self._repeat_old)
+        if redelivery := self._redeliveries.pop(unit, None):
+            self._aims.remove(redelivery.note_responses)
+        link = self._hosts[src].links[dst]
+        if link.ordered and unit in link.kept and link.latest >= self.now:
+            self._call_back(link, link.kept[unit])
+        if not (parcels := link.mend(unit)):
+            return
+        held, due = self._faults.effects[unit].family == "links.hold", self.now
+        for number, (sequence, message, path, sent) in enumerate(parcels):
+            if link.cuts and link.reliable:
+                link.drop((sequence, message, path, sent))
+                continue
+            due = (due if held else self.now) + pick(
+                self._delays, link.keys[type(message)][0], unit, number, self._root
+            )
+            self._push(link, message, path, due, sent)
+
+    def discard(self, host: Host) -> None:
+        """Throw a client away, with what it stored, and start a fresh one."""
+        self._stop(host, "kill")
+        host.disk = Disk()
+        host.open = None
+        self.start(host.name)
+
+    def let_go(self, host: Host) -> None:
+        """Deal with what the present handler has asked for so far, as if it had ended here."""
+        self._letting_go = True
+        try:
+            self._settle(host, "write")
+        finally:
+            self._letting_go = False
+
+    def pause(self, name: str) -> None:
+        """Stop a node; what comes for it waits."""
+        host = self._hosts[name]
+        host.blocked = True
+        self._note("pause", host, None)
+
+    def resume(self, name: str) -> None:
+        """Let a node go on with what it was about to send, and then with what came meanwhile, in order."""
+        host = self._hosts[name]
+        host.blocked = False
+        self._note("resume", host, None)
+        self._drain(host)
+        while host.backlog and not host.blocked:
+            waiting = len(host.backlog)
+            method, arguments = host.backlog.popleft()
+            method(*arguments)
+            if host.blocked and len(host.backlog) == waiting:
+                host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
+
+    def _call_back(self, link: Link, kept: list[Parcel]) -> None:
+        """Add the messages on the wire to the kept ones, if they were sent after one of these and would overtake it."""
+        first, events = min(map(place, kept)), [*self._heap]
+        self._heap.clear()
+        for event in events:
+            if event[2] == MESSAGE and event[3] is link and place(parcel := (event[1], *event[4:])) > first:
+                kept.append(parcel)
+            else:
+                self._heappush(self._heap, event)
+
+    def _damage(self, host: Host, family: Family) -> None:
+        draw = partial(chance, host.key, host.epoch, self._root)
+        if self._writes is not None and self._writes.host is host and family == "kill":
+            host.disk.crash(host.disk.unsynced - self._writes.lost(draw))
+        else:
+            host.disk = after_kill(host.disk, family, draw)
+
+    def _aim_at_writes(self, host: Host, event: object) -> None:
+        """Let a kill fall between two writes of a handler. A service's handler goes on after each of its syncs."""
+        if self._write_watch is None or self._letting_go:
+            return
+        writes = self._write_watch.written(host)
+        if writes is not None and "writes" in self._moments:
+            self._writes = writes
+            self._faults.fire_in_writes(writes.name, writes.seen, host)
+            self._writes = None
+
+    def _count_message(self, count: PacketCount, host: Host, event: object) -> None:
+        sends = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
+        if not sends.keys() <= count.servers.keys():
+            count.responder = host.name
+        _, _, _, src, subject, sent = self._pending[-1]
+        if subject is not event or src is None or src == host.name or src not in count.servers:
+            return
+        if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
+            count.replies.append(reply)
+        if count.hear(src, host.name, sent, sends):
+            self.reports.append(PacketArrived())
+
+    def _repeat_old(self, host: Host, event: object) -> None:
+        _, _, _, src, subject, sent = self._pending[-1]
+        received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
+        for fault in self._old.values():
+            if (repeat := fault.after(host, received, self._root)) is None:
+                continue
+            for old, delay in repeat.messages:
+                self._push(self._hosts[old.src].links[host.name], old.message, repeat.path, self.now + delay, old.sent)
+            if repeat.lost is not None:
+                _, link, message, _, key = repeat.lost
+                host.outputs.remove(repeat.lost)
+                key[1] += 1
+                self._pending.append((self.now, "drop", link.dst, link.src, message, self.now))
+
+    def _start_redelivery(self, link: Link, fault: Fault, effect: Effect) -> None:
+        if fault.unit not in self._redeliveries:
+            redelivery = self._redeliveries[fault.unit] = Redelivery(fault, effect, self._hosts)
+            self._aims.insert(0, redelivery.note_responses)
+            self.call(fault.delay, self._redeliver, fault)
+        link.tap(fault.unit)
+
+    def _redeliver(self, fault: Fault) -> None:
+        if (redelivery := self._redeliveries.get(fault.unit)) is None:
+            return
+        self.call(fault.delay, self._redeliver, fault)
+        for old in redelivery.next_round(self._root):
+            self.call(0, self._deliver_across_cuts, old)
+
+    def _deliver_across_cuts(self, sent: Sent) -> None:
+        self._deliver(self._hosts[sent.link.dst], sent.link.src, sent.message, sent.path, sent.time)
+
+    def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+        for unit, redelivery in self._redeliveries.items():
+            if unit not in link.taps:
+                continue
+            sent = Sent(link, message, path, self.now)
+            redelivery.remember(sent)
+            if redelivery.take_response(sent) and link.cuts:
+                self.call(due - self.now, self._deliver_across_cuts, sent)
+                return
+        super()._send_along(link, message, path, identity, n, due)
+
+    def _stop(self, host: Host, family: Family) -> None:
+        """Take a node's memory. If it was a program, its machine says so to those who have asked it."""
+        if self._platform is None or not host.up:
+            host.stop()
+            return
+        host.outputs = []
+        self._platform.killed(host.node, host.parts[""].context, family)
+        last, unheard = host.outputs, host.backlog
+        host.stop()
+        for method, arguments in unheard:
+            if method == self._deliver:
+                self._miss(*arguments)
+        self._emit(host, last)  # after the resets for unread data, or the peer would see a clean end of file
+
+
+@dataclass(frozen=True)
+class SimulatedClient:
+    """A client node, to which the runner or the injector gives operations."""
+
+    simulator: Simulator
+    host: Host
+
+    @property
+    def open(self) -> int | None:
+        return self.host.open
+
+    def invoke(self, op: Invocation) -> None:
+        self.simulator.invoke(self.host, op)
+
+    def discard(self) -> None:
+        self.simulator.discard(self.host)

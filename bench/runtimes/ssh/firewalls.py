@@ -1,0 +1,124 @@
+"""The network between the hosts of a remote world. Partitions are made with the hosts' firewalls."""
+
+import socket
+from collections.abc import Iterator, Mapping, Sequence
+
+from splitbrain.errors import WorldError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+
+from ..processes.networks.channel import LostError
+from ..processes.networks.framing import SocketAddress, new_socket
+from .agent_connection import RemoteAgent
+
+_ANSWER = dict[str, int | str] | None
+
+
+class HostNetwork:
+    """The network that the hosts are in, as it is. Faults between nodes act in the nodes, on messages.
+
+    With `inner`, servers use the addresses that their hosts have, and not those at which the bench reaches them.
+    """
+
+    wire: frozenset[Family] = frozenset()
+
+    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
+        self._agents = agents
+        self._own = own
+        self._addresses = {node: agent.listens if inner else agent.address for node, agent in agents.items()}
+
+    def prefix(self, node: str) -> Sequence[str]:
+        return ()
+
+    def address(self, node: str) -> str:
+        return self._addresses.get(node, self._own)
+
+    def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+        return new_socket(kind)
+
+    def carries(self, src: str, dst: str) -> bool:
+        return False
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        raise NotImplementedError("the network of hosts is not ours to cut")
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        raise NotImplementedError("packets between hosts are not ours to disturb")
+
+    def route(self, src: str, dst: str, place: SocketAddress) -> SocketAddress:
+        return place
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        pass
+
+    def take_counts(self) -> Mapping[int, int]:
+        return {}
+
+    def close(self) -> None:
+        pass
+
+
+def firewall_problems(agents: Sequence[RemoteAgent], advice: str) -> Iterator[str]:
+    """Start nftables on the hosts. Yields a sentence for each host on which that fails."""
+    for agent in agents:
+        try:
+            if error := (agent.ask("firewall", _ANSWER) or {}).get("error"):
+                yield f"{agent.host}: cannot use nftables for partitions: {error}, or {advice}"
+        except LostError as lost:
+            yield str(lost)
+
+
+class Firewalls(HostNetwork):
+    """The hosts' network, in which rules of nftables make partitions, on the hosts that are not to hear.
+
+    `firewall_problems` must have prepared the hosts. Links of clients cannot be cut.
+    """
+
+    wire: frozenset[Family] = frozenset({"partition"})
+
+    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
+        super().__init__(agents, own, inner)
+        self._cuts: dict[str, list[tuple[int, str]]] = {server: [] for server in agents}
+        self._counted: dict[tuple[str, str], int] = {}
+        self._used: set[str] = set()
+
+    def carries(self, src: str, dst: str) -> bool:
+        return src in self._agents and dst in self._agents
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        if self.carries(src, dst):
+            self._cuts[dst].append((unit, src))
+            self._used.add(dst)
+            self._tell(dst)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        if (unit, src) in self._cuts.get(dst, ()):
+            self._cuts[dst].remove((unit, src))
+            self._tell(dst)
+
+    def take_counts(self) -> Mapping[int, int]:
+        counts: dict[int, int] = {}
+        for server in sorted(self._used):
+            for unit, packets in self._ask(server, "counts").items():
+                new = packets - self._counted.get((server, unit), 0)
+                self._counted[server, unit] = packets
+                if new:
+                    counts[int(unit)] = counts.get(int(unit), 0) + new
+            if not self._cuts[server]:
+                self._used.discard(server)
+        return counts
+
+    def _tell(self, server: str) -> None:
+        rules = [[str(unit), self.address(src)] for unit, src in self._cuts[server]]
+        self._ask(server, "cut", cuts=rules)
+
+    def _ask(self, server: str, verb: str, **more: object) -> Mapping[str, int]:
+        """What the agent answers. A host that is lost drops everything anyway, and counts nothing."""
+        agent = self._agents[server]
+        try:
+            value: Mapping[str, object] = agent.ask(verb, _ANSWER, **more) or {}
+        except LostError:
+            return {}
+        if "error" in value:
+            raise WorldError(f"{agent.host}: {value['error']}")
+        return value  # type: ignore[return-value]

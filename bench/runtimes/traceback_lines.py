@@ -1,0 +1,65 @@
+"""Puts the traceback of a crash into a few lines: the frames of the system's own code, and the values at the last."""
+
+import linecache
+import re
+from collections.abc import Iterator
+from types import FrameType
+from typing import Final
+
+from splitbrain.reports.events.values import encode, text
+from splitbrain.reports.formatting.text import encodable, truncate_text
+from splitbrain.support.tracebacks import file_of, own_frames
+
+FRAMES: Final = 6
+"""Number of frames that are shown, the innermost ones."""
+
+VALUES: Final = 6
+"""Number of variables that are shown."""
+
+_NAMES: Final = re.compile(r"""(?:"[^"]*"|'[^']*'|#.*)|(?<![\w.])([A-Za-z_]\w*(?:\.\w+)*)""")
+_MISSING: Final = object()
+
+
+def traceback_lines(error: BaseException) -> tuple[str, ...]:
+    """A line for each frame, the innermost last, then the values of the variables in its line of code."""
+    frames = own_frames(error)[-FRAMES:]
+    if not frames:
+        return ()
+    lines = [
+        f"{file_of(at)}:{line} in {at.f_code.co_name}: {truncate_text(_source(at, line), 110)}" for at, line in frames
+    ]
+    values = [*dict.fromkeys(_values(*frames[-1]))][:VALUES]
+    return tuple(map(encodable, (*lines, *([f"where {', '.join(values)}"] if values else []))))
+
+
+def _source(frame: FrameType, line: int) -> str:
+    return linecache.getline(frame.f_code.co_filename, line).strip()
+
+
+def _values(frame: FrameType, line: int) -> Iterator[str]:
+    """The local variables of the line and their attributes, as far as they are data. No property is called."""
+    for dotted in filter(None, _NAMES.findall(_source(frame, line))):
+        name, *attributes = dotted.split(".")
+        value = frame.f_locals.get(name, _MISSING)
+        for attribute in attributes:
+            if (inner := _attribute(value, attribute)) is _MISSING:
+                break
+            name, value = f"{name}.{attribute}", inner
+        if _is_data(value):
+            size = f" ({len(value)} elements)" if isinstance(value, list | tuple) and len(value) > 1 else ""
+            yield f"{name} = {text(encode(value, depth=4), 50)}{size}"
+
+
+def _attribute(value: object, name: str) -> object:
+    if name in getattr(type(value), "__struct_fields__", ()):
+        return getattr(value, name)
+    return getattr(value, "__dict__", {}).get(name, _MISSING)
+
+
+def _is_data(value: object, depth: int = 3) -> bool:
+    """Whether the value can be shown without calling code of the user."""
+    if type(value) in (list, tuple, dict) and depth:
+        assert isinstance(value, list | tuple | dict)
+        parts = (*value, *value.values()) if isinstance(value, dict) else value
+        return all(_is_data(each, depth - 1) for each in parts)
+    return type(value) in (bool, int, float, str, bytes, type(None)) or hasattr(type(value), "__struct_fields__")

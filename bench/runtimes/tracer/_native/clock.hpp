@@ -1,0 +1,96 @@
+// Virtual time. It is kept in a page that the tracer shares with all programs, of which only one runs at a time.
+#pragma once
+#include <sys/time.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <ctime>
+
+namespace tracer {
+
+using Time = int64_t;  // nanoseconds
+using Word = uint64_t;
+
+constexpr Time microsecond = 1000, millisecond = 1000 * microsecond, second = 1000 * millisecond, never = INT64_MAX;
+constexpr Time uptime = 1000 * second;  // the monotonic clock at time 0
+constexpr unsigned clock_count = 16;
+
+// The kernel's `struct sigaction`.
+struct SignalAction {
+    Word handler, flags, restorer, mask;
+};
+
+// The code in vdso.hpp knows the offsets of the first seven fields.
+struct Page {
+    Time now;                   // the time of the node that runs
+    int64_t looks_left;         // a thread yields after so many more looks at the clock
+    Time look_takes;            // the time that passes at each look
+    Time look_in_loop;          // the same after 16 looks without a call
+    int64_t looks;              // counts these
+    Word depth;                 // the stack pointer at the latest look
+    Time origins[clock_count];  // the value of each clock at time 0
+    int64_t locks_left;         // a thread yields after so many more (spinning/counters.hpp)
+    timespec no_time;           // zeros, for calls that must not wait
+    Word signals;               // an argument of a call that the tracer has a thread make
+    SignalAction action;        // the same
+    char path[64];              // the file that a call opens in place of the one that it names
+};
+
+inline Page* page;
+
+// Whether the machine behaves as in earlier releases, for their stored runs (`CompatFlags.has_faithful_machine`).
+inline const bool is_former = getenv("SPLITBRAIN_FORMER_MACHINE");
+
+inline Time now() { return page->now; }
+
+inline bool is_wall_clock(clockid_t clock) {
+    return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_REALTIME_ALARM ||
+           clock == CLOCK_TAI;
+}
+
+// Other numbers than those of the table are clocks of processor time.
+inline Time origin(clockid_t clock) {
+    return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
+}
+
+inline Time shown_by(clockid_t clock) { return now() + origin(clock); }
+
+inline void set_clocks(Time time, Time wall_origin) {
+    page->now = time;
+    for (clockid_t clock = 0; clock < clockid_t(clock_count); clock++)
+        page->origins[clock] = is_wall_clock(clock) ? wall_origin : uptime;
+}
+
+// Lets the clocks of processor time go on from these values.
+inline void set_processor_clocks(Time of_process, Time of_thread) {
+    page->origins[CLOCK_PROCESS_CPUTIME_ID] = of_process - now();
+    page->origins[CLOCK_THREAD_CPUTIME_ID] = of_thread - now();
+}
+
+// A moment in a node's time. One that was given by the wall clock moves when that clock jumps.
+struct Deadline {
+    Time time = never;
+    bool by_wall_clock = false;
+
+    Time left() const { return std::max<Time>(0, time - now()); }
+};
+
+inline Deadline after(Time span) { return {span == never ? never : now() + span}; }
+
+inline Deadline when(clockid_t clock, Time shown) {
+    return shown == never ? Deadline{} : Deadline{shown - origin(clock), is_wall_clock(clock)};
+}
+
+// Negative for a value that the kernel refuses. Times after the year 2160 are never reached.
+inline Time from_parts(int64_t seconds, int64_t fraction, Time unit) {
+    if (seconds < 0 || fraction < 0 || fraction >= second / unit) return -1;
+    return seconds > 6'000'000'000 ? never : seconds * second + fraction * unit;
+}
+
+inline Time nanoseconds(timespec time) { return from_parts(time.tv_sec, time.tv_nsec, 1); }
+inline Time nanoseconds(timeval time) { return from_parts(time.tv_sec, time.tv_usec, microsecond); }
+inline timespec to_timespec(Time time) { return {time / second, time % second}; }
+inline timeval to_timeval(Time time) { return {time / second, time % second / microsecond}; }
+
+}  // namespace tracer

@@ -1,0 +1,70 @@
+// Asks the bench whether a fault is to begin before a thread's next step (nemesis/injection/point_kinds.py).
+// The question comes in the middle of a slice, and changes nothing that a program can see, unless the answer is yes.
+#pragma once
+#include "disk.hpp"
+#include "waits.hpp"
+
+namespace tracer {
+
+// Long enough for the bench to begin the fault.
+constexpr Time wait_at_point = millisecond;
+
+// The place of a write in its file, and its first bytes. Of a truncation, `start` is the new size.
+struct Extent {
+    int64_t start = -1, size = 0;
+    std::string bytes;
+
+    std::string encoded() const { return std::to_string(start) + '\0' + std::to_string(size) + '\0' + bytes; }
+};
+
+// Each question costs a round trip, so the bench names the further kinds of sites that it wants.
+inline std::set<std::string> wanted_kinds{"file"};
+
+// The server sets it. A question has the kind of its site, a zero, and the details. An empty answer means no.
+inline std::function<std::string(const std::string&)> ask_bench;
+
+// The path of a file, or of a name in a directory, from the node's directory on.
+inline std::string path_on(const Disk& disk, const Descriptor& file, const std::string& name = "") {
+    std::string path = real_path(file) + (name.empty() ? "" : "/" + name);
+    return path.size() > disk.directory.size() ? path.substr(disk.directory.size()) : ".";
+}
+
+// Whether the thread stops before its call. Then the slice ends, and the thread repeats the call later.
+inline bool stops_at_site(Thread& thread, const std::string& kind, const std::string& details) {
+    if (!wanted_kinds.count(kind) || std::exchange(thread.is_past_point, false)) return false;
+    if (kind == "file") line_recording.add(Mark::file, thread.lines.task);
+    if (ask_bench(kind + '\0' + details).empty()) return false;
+    thread.node().is_at_point = true;
+    Wait& wait = thread.wait.emplace();
+    wait.deadline = after(wait_at_point);
+    wait.restart = Restart::not_interrupted;
+    wait.expired = [](Thread& thread, Wait&) {
+        thread.is_past_point = true;
+        repeat(thread);
+    };
+    return true;
+}
+
+// The same for a call on a file. No file changes until the call is repeated.
+// The flag says of a write that the file is empty, and of a sync that other files have unsynced writes.
+inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const std::string& path, bool flag = false,
+                           const std::string& new_path = "", const Extent& extent = {}) {
+    if (&disk != disk_of(thread.node())) return false;
+    std::string details = call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path + '\0' + extent.encoded();
+    if (!stops_at_site(thread, "file", details)) return false;
+    disk.blocked_until = std::max(disk.blocked_until, now() + wait_at_point);
+    return true;
+}
+
+inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status,
+                               const Extent& extent = {}) {
+    if (!status.st_nlink) return false;  // it is lost in any case
+    return stops_at_point(thread, disk, "write", path_on(disk, file), !status.st_size, "", extent);
+}
+
+inline bool stops_before_sync(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {
+    if (!status.st_nlink) return false;
+    return stops_at_point(thread, disk, "sync", path_on(disk, file), disk.has_other_writes(status.st_ino));
+}
+
+}  // namespace tracer

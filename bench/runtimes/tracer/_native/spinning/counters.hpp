@@ -1,0 +1,125 @@
+// Counts the calls of pthread_mutex_lock and of Go's `select`. A thread that makes very many without a system call
+// yields, because it may be waiting for another one. MongoDB polls like that under a free mutex.
+#pragma once
+#include <sys/mman.h>
+
+#include "../elf_file.hpp"
+#include "../injection.hpp"
+#include "../stalls/breakpoints.hpp"
+
+asm(R"(
+    .pushsection .rodata
+counter_code:                       # changes no register; the fields of `Counter` follow it
+    push %rax
+    mov counter_code_end+22(%rip), %rax
+    decq (%rax)
+    jns 1f
+    push %rcx
+    push %r11
+    mov $24, %eax                   # sched_yield
+    syscall
+    pop %r11
+    pop %rcx
+1:  pop %rax
+counter_code_end:
+    .popsection
+)");
+
+#pragma GCC visibility push(hidden)
+extern "C" const char counter_code[], counter_code_end[];
+#pragma GCC visibility pop
+
+namespace tracer {
+
+constexpr int locks_per_turn = 100'000;  // They really take a few milliseconds.
+
+struct __attribute__((packed)) Counter {
+    Word instruction = 0x9090909090909090;  // the function's first one, if a jump has taken its place
+    uint8_t jump[6] = {0xff, 0x25};         // to the address that follows
+    Word function = 0;
+    Word count = shared_address(&page->locks_left);
+};
+
+// Puts a counter on a new page. Fails if the address is in use.
+inline bool map_counter(Thread& thread, Word address, const Counter& counter) {
+    constexpr Word no_replace = 0x100000, flags = MAP_PRIVATE | MAP_ANONYMOUS | no_replace;
+    Word made = inject_after_call(thread, SYS_mmap, {address, 4096, PROT_READ | PROT_EXEC, flags, Word(-1), 0});
+    std::string code = std::string(counter_code, counter_code_end) + bytes_of(counter);
+    return made == address && pwrite(memory_of(thread.process), code.data(), code.size(), address) > 0;
+}
+
+// An address in a file, as `find` gives it; 0 if there is none. Each file is searched once.
+template <class Find>
+Word address_in(const std::string& path, Find find) {
+    static std::map<std::tuple<dev_t, ino_t, off_t>, Word> known;
+    Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    struct stat status;
+    if (fstat(*file, &status) < 0) return 0;
+    auto [entry, is_new] = known.try_emplace({status.st_dev, status.st_ino, status.st_size});
+    void* bytes = is_new ? mmap(nullptr, status.st_size, PROT_READ, MAP_PRIVATE, *file, 0) : MAP_FAILED;
+    if (bytes == MAP_FAILED) return entry->second;
+    entry->second = find(std::string_view(static_cast<char*>(bytes), status.st_size));
+    munmap(bytes, status.st_size);
+    return entry->second;
+}
+
+// The loader has mapped the libraries, and has not looked up their symbols yet. So the symbol gets another value.
+inline void count_locks(Thread& thread) {
+    Word address = vdso_address + (1 << 20);
+    std::istringstream lines(read_file(proc_path(thread.process, "maps")));
+    for (std::string line; std::getline(lines, line);) {
+        auto has = [&](const char* part) { return line.find(part) != line.npos; };
+        if (!has("p 00000000 ") || !(has("/libc.so.6") || has("/libpthread-"))) continue;
+        Word origin = std::stoull(line, nullptr, 16);
+        Word entry = address_in(line.substr(line.find('/')), [](std::string_view library) {
+            return find_export(library, "pthread_mutex_lock").value_or(Export{}).entry;
+        });
+        if (!entry) continue;
+        Word field = origin + entry + offsetof(Elf64_Sym, st_value), value = address - origin;
+        Counter counter;
+        counter.function = origin + load<Word>(thread, field);
+        if (map_counter(thread, address, counter)) trace(PTRACE_POKETEXT, thread.id, field, value);
+        return;
+    }
+}
+
+// The address of runtime.selectgo, from Go 1.18 on, in a program with fixed addresses (../../suspension/go_table.py).
+inline Word find_select(std::string_view program) {
+    struct Table {
+        uint32_t version, sizes;
+        Word functions, files, text, names, others[3], index;
+    };
+    Word start = find_section(program, ".gopclntab").sh_offset;
+    auto table = part_of<Table>(program, start);
+    if (table.version >> 1 != 0xfffffff0 >> 1 || part_of<Elf64_Ehdr>(program, 0).e_type != ET_EXEC) return 0;
+    constexpr Word text_in_module = 176;
+    if (Word module = find_section(program, ".go.module").sh_offset)
+        table.text = part_of<Word>(program, module + text_in_module);
+    auto number = [&](Word place) { return part_of<uint32_t>(program, start + table.index + place); };
+    for (Word at = 0; table.text && at < std::min<Word>(table.functions, program.size()); at++)
+        if (text_at(program, start + table.names + number(number(8 * at + 4) + 4)) == "runtime.selectgo")
+            return table.text + number(8 * at);
+    return 0;
+}
+
+// The function begins with `lea N(%rsp), %r12`, which can run anywhere. Go's monitor then ends the goroutine's turn.
+inline void count_selects(Thread& thread) {
+    constexpr Word below_program = 0x1f0000, lea = 0x24a48d4c, jump = 0xe9, size_of_jump = 5;
+    Word select = address_in(proc_path(thread.process, "exe"), find_select);
+    if (!select) return;
+    Counter counter{load<Word>(thread, select)};
+    counter.function = select + sizeof counter.instruction;
+    if (uint32_t(counter.instruction) == lea && map_counter(thread, below_program, counter))
+        trace(PTRACE_POKETEXT, thread.id, select, jump | (below_program - select - size_of_jump) << 8);
+}
+
+// arch_prctl, with which a program gives its first thread its own variables, before it runs any code of its own.
+inline void on_thread_pointer(Thread& thread) {
+    if (is_former || !thread.node().stalls.is_server || !std::exchange(thread.process.lacks_counters, false)) return;
+    int64_t result = execute(thread, thread.call());
+    if (result == 0) thread.registers.fs_base = thread.argument(1);
+    thread.process.is_go ? count_selects(thread) : count_locks(thread);
+    answer(thread, result);
+}
+
+}  // namespace tracer

@@ -1,0 +1,121 @@
+"""Writes the packets of a traced run to a pcap file. Simulated connections have no headers, so these are made here."""
+
+import socket
+import struct
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from splitbrain.nemesis.injection.primitives import Time
+from splitbrain.support.units import SECOND
+
+from ..processes.networks.pcap import Capture
+from .wire import Flag, Packet
+
+MIDNIGHT: Final = 1_893_456_000 * SECOND
+"""The history begins at 2030-01-01 00:00 UTC in the file, so that a packet's time of day is its time in the report."""
+
+_FIN, _SYN, _RST, _PUSH, _ACK = 1, 2, 4, 8, 16
+_BITS: Final[dict[int, int]] = {
+    Flag.SYN: _SYN,
+    Flag.SYN_ACK: _SYN | _ACK,
+    Flag.DATA: _PUSH | _ACK,
+    Flag.FIN: _FIN | _ACK,
+    Flag.RST: _RST | _ACK,
+    Flag.ACK: _ACK,
+    Flag.PROBE: _ACK,
+}
+_IP: Final = struct.Struct("!BxH4xBBH4s4s")
+_TCP: Final = struct.Struct("!HHIIBBH")
+_LONGEST: Final = 0xFFFF - 40
+"""The most data that fits into a packet of IP, after the headers of IP and TCP."""
+_NUMBERS: Final = 1 << 32
+
+
+@dataclass
+class _Side:
+    """One end of a connection. `next` is the sequence number of its next byte."""
+
+    address: bytes
+    port: int
+    next: int
+
+
+class PacketCapture:
+    """Gets each packet when it arrives. If the file cannot be written, the run goes on and `problem` says why."""
+
+    def __init__(self, path: Path, timers: Time) -> None:
+        self.problem = ""
+        self._path = path
+        self._timers = timers
+        self._file: Capture | None = None
+        self._origin: int | None = None
+        self._early: list[tuple[bytes, int]] = []
+        """The frames from before the history, with their times."""
+        self._sides: dict[int, tuple[_Side, _Side]] = {}
+        """The sender and the receiver of the packets for each end."""
+
+    def begin(self) -> None:
+        """The history begins now."""
+        self._origin = self._timers.now
+        for frame, time in self._early:
+            self._write(frame, time - self._origin)
+        self._early.clear()
+
+    def connect(self, dialler: tuple[int, bytes, int], listener: tuple[int, bytes, int]) -> None:
+        """A connection begins between two ends, each with its number, its packed address and its port."""
+        first = len(self._sides) * 0x9E3779B1 % _NUMBERS  # Wireshark tells a port's connections apart by these numbers.
+        near, far = _Side(*dialler[1:], first), _Side(*listener[1:], first)
+        self._sides |= {dialler[0]: (far, near), listener[0]: (near, far)}
+
+    def segment(self, packet: Packet) -> None:
+        sender, receiver = self._sides[packet.receiver]
+        for start in range(0, len(packet.data) or 1, _LONGEST):
+            self._segment(sender, receiver, packet.flag, packet.data[start : start + _LONGEST])
+        if packet.flag == Flag.SYN_ACK:  # The simulator's handshake has only two packets.
+            self._segment(receiver, sender, Flag.ACK, b"")
+
+    def datagram(self, packet: bytes) -> None:
+        """A packet of IP, whose size and checksum may be missing."""
+        *_, protocol, _, source, target = _IP.unpack_from(packet)
+        self._add(source, target, protocol, packet[_IP.size :])
+
+    def close(self) -> None:
+        if self._origin is None:
+            self.begin()
+        if self._file is not None:
+            with suppress(OSError):
+                self._file.close()
+
+    def _segment(self, sender: _Side, receiver: _Side, flag: int, data: bytes) -> None:
+        bits = _BITS[flag]
+        number = (sender.next - (flag == Flag.PROBE)) % _NUMBERS
+        acknowledged = receiver.next % _NUMBERS if bits & _ACK else 0
+        head = _TCP.pack(sender.port, receiver.port, number, acknowledged, 5 << 4, bits, 0xFFFF)
+        pseudo_header = struct.pack("!4s4sHH", sender.address, receiver.address, socket.IPPROTO_TCP, 20 + len(data))
+        checksum = _checksum(pseudo_header + head + data)
+        sender.next += len(data) + bool(bits & (_SYN | _FIN))
+        self._add(sender.address, receiver.address, socket.IPPROTO_TCP, head + struct.pack("!H2x", checksum) + data)
+
+    def _add(self, source: bytes, target: bytes, protocol: int, payload: bytes) -> None:
+        fields = (0x45, _IP.size + len(payload), 64, protocol)
+        header = _IP.pack(*fields, _checksum(_IP.pack(*fields, 0, source, target)), source, target)
+        frame = b"\x02\x00%b\x02\x00%b\x08\x00%b%b" % (target, source, header, payload)
+        if self._origin is None:
+            self._early.append((frame, self._timers.now))
+        else:
+            self._write(frame, self._timers.now - self._origin)
+
+    def _write(self, frame: bytes, time: int) -> None:
+        try:
+            if not self.problem:
+                self._file = self._file or Capture(self._path)
+                self._file.write(frame, MIDNIGHT + time)
+        except OSError as error:
+            self.problem = f"{self._path.name} is incomplete, because it could not be written: {error.strerror}"
+
+
+def _checksum(data: bytes) -> int:
+    """The sum of 16-bit words in ones' complement (RFC 1071)."""
+    return -int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF

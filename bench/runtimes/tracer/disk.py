@@ -1,0 +1,106 @@
+"""The disk of a traced machine: a real directory, and the tracer's record of the changes in it that are not synced."""
+
+from pathlib import Path
+from random import Random
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.loss import Loss
+from splitbrain.support.units import SECOND
+from splitbrain.systems.random_streams import derive
+
+from ..processes.shims.disk import Syncs, Writes
+from .changes import Naming
+from .power_cut import cut_power
+from .simulation import Simulation
+from .surviving_writes import ONLY_NAMES, Survivors, Unsynced
+
+REMOVED: Final = ".removed"
+"""The folder of the workspace in which the tracer keeps removed files (_native/disk.hpp)."""
+WRITE_BACK: Final = 65 * SECOND
+"""By this age Linux has made a change durable. It writes data after 30 to 35 s (`vm.dirty_expire_centisecs`). The
+file's new size may then wait for 30 s in the journal of XFS (`fs.xfs.xfssyncd_centisecs`) or Btrfs (`commit`)."""
+
+
+class TracedDisk:
+    """The files in the workspace's folder `name`, as the machine with this number changes them."""
+
+    def __init__(self, simulation: Simulation, number: int, name: str, naming: Naming) -> None:
+        self._simulation = simulation
+        self._tracer = simulation.tracer
+        self._number = number
+        self._name = name
+        self.naming = naming
+        self.leaves_zeros = not simulation.is_former
+        """See `Tolerance.zeros`."""
+        self._stalled: int | None = None
+        """Since when the disk writes nothing, by the machine's clock."""
+        self._mounts = 0
+        self._turn = self._seed("turn")
+        """Counts the power failures that had something to lose, from a seeded number."""
+        self._is_mounted = False
+        self._failing = (0.0, 0.0)
+
+    @property
+    def directory(self) -> Path:
+        return self._simulation.workspace / self._name
+
+    def mount(self) -> None:
+        """Begin to record changes. All that is in the directory now is durable."""
+        self._mounts += 1
+        self._is_mounted = True
+        self._stalled = None
+        self._tracer.mount(self._number, self._name, self._seed("syncs"), self.naming)
+
+    def stall(self) -> None:
+        """Let no sync return any more, until the next mount."""
+        self._stalled = self._simulation.loop.time_of(self._number)
+        self._tracer.stall(self._number)
+
+    def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
+        """From now on this share of the syncs fail with EIO, or of the writes with ENOSPC, unless they go "well"."""
+        self._failing = (rate * (syncs != "well"), rate * (writes != "well"))
+        self._tracer.fail(self._number, *self._failing)
+
+    @property
+    def count(self) -> int:
+        """How many calls have failed so far."""
+        return self._tracer.fail(self._number, *self._failing)
+
+    def lose_unsynced(self, family: Family) -> list[Loss]:
+        """Lose changes as this family of faults does. The machine must be down."""
+        if not self._is_mounted:
+            return []
+        self._is_mounted = False
+        if family != "disk.loss":
+            self._simulation.mapped.update(self._mapped_files())
+        now = self._simulation.loop.time_of(self._number)
+        is_former = self._simulation.is_former
+        changes = self._tracer.unsynced(self._number, since=0 if is_former else (self._stalled or now) - WRITE_BACK)
+        removed = self._simulation.workspace / REMOVED
+        turn = ONLY_NAMES if self._name in self._simulation.losing_all else self._turn
+        self._simulation.losing_all.discard(self._name)
+        self._turn += bool(changes)
+
+        def choose(unsynced: Unsynced) -> Survivors:
+            if family == "power":
+                return unsynced.after_power_failure(
+                    Random(self._draw()), turn, leaves_zeros=self.leaves_zeros, is_former=is_former
+                )
+            return unsynced.after_kill(family, self._draw)
+
+        losses = cut_power(self.directory, removed, changes, self.naming, choose, now)
+        return losses if family == "power" else [replace(loss, what="") for loss in losses]
+
+    def _mapped_files(self) -> list[str]:
+        inodes = self._tracer.mapped(self._number)
+        paths = self.directory.rglob("*") if inodes else ()
+        return [str(path.relative_to(self.directory)) for path in paths if path.lstat().st_ino in inodes]
+
+    def _seed(self, *names: object) -> int:
+        return derive(self._simulation.seed, "disk", self._name, *map(str, (self._mounts, *names)))
+
+    def _draw(self, *numbers: int) -> float:
+        return (self._seed("loss", *numbers) >> 11) / (1 << 53)

@@ -1,0 +1,116 @@
+"""Runs the workers of a declared store inside the bench, which saves each run the start of a traced Python.
+
+This is safe only for an adapter whose sole I/O is `site.dial` (`is_sans_io`). workers.py runs all others.
+"""
+
+import pickle
+from collections import deque
+from collections.abc import Callable
+from dataclasses import replace
+from functools import lru_cache
+from typing import Any, cast
+
+from tblib import Traceback
+
+from splitbrain.systems.database import Dial
+
+from ..processes.clients.launcher import Worker
+from ..processes.clients.session import Session
+from ..processes.clients.worker import Adapter, Call, Raised, Sending, WorkerLocation, answer_to
+from .inline_machine import InlineMachine
+from .relay import Relay
+from .simulated_clock import SimulatedClock
+from .simulation import Simulation
+
+
+class InlineLauncher:
+    """A `Launcher` without processes."""
+
+    def __init__(self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay) -> None:
+        self._arguments = adapter, simulation, clock, relay
+        self._machines: list[InlineMachine] = []
+
+    def start(self, place: WorkerLocation) -> Worker:
+        worker = InlineWorker(*self._arguments, place.address)
+        self._machines.append(worker.machine)
+        return Worker(worker, worker.close)
+
+    def close(self) -> None:
+        while self._machines:
+            self._machines.pop().close()
+
+
+class InlineWorker:
+    """A worker, and the `MessagePipe` to it. `heard` is called for each of its messages."""
+
+    def __init__(
+        self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str
+    ) -> None:
+        self.machine = InlineMachine(simulation, relay, address, self._serve, self._announce)
+        self.heard: Callable[[], None] | None = None
+        self.closed = False
+        self._adapter = adapter
+        self._clock = clock
+        self._alarm: Callable[[], None] | None = None
+        self._requests: deque[bytes] = deque()
+        self._messages: deque[object] = deque()
+
+    def fileno(self) -> int:
+        raise OSError("an inline worker has no descriptor")
+
+    def send(self, message: Any) -> None:
+        self.send_bytes(pickle.dumps(message))
+
+    def send_bytes(self, data: bytes) -> None:
+        self._requests.append(data)
+        self.machine.wake()
+
+    def poll(self, timeout: float) -> bool:
+        self._alarm = self._clock.alarm()
+        self._clock.wait(timeout, lambda: self._messages)
+        self._alarm = None
+        return bool(self._messages)
+
+    def recv(self) -> Any:
+        return self._messages.popleft()
+
+    def close(self) -> None:
+        if not self.closed:
+            self.closed = True
+            self.machine.kill()
+
+    def _announce(self) -> None:
+        while self._messages and self.heard is not None:
+            self.heard()
+        if self._messages and self._alarm is not None:
+            self._alarm()
+
+    def _serve(self) -> None:
+        """The counterpart of `serve` in processes/clients/worker.py."""
+        reply = self._messages.append
+        session = Session(*self._adapter, lambda server: reply(Sending(server)), self.machine)
+        unpacked = lru_cache(2)(self._unpacked)  # The calls of `ready` and `role` come again and again.
+        while True:
+            while not self._requests:
+                self.machine.wait()
+            request = unpacked(self._requests.popleft())
+            try:
+                if isinstance(request, Call):
+                    reply(request.function(self._adapter.database, *request.sites))
+                else:
+                    reply(answer_to(request, session))
+            except Exception as error:
+                reply(Raised(error, Traceback(error.__traceback__)))
+
+    def _unpacked(self, data: bytes) -> Any:
+        request = pickle.loads(data)
+        if isinstance(request, Call):
+            return Call(request.function, self._dialling_here(request.sites))
+        invocation, site, renew = request
+        return invocation, site and self._dialling_here(site), renew
+
+    def _dialling_here(self, sites: Any) -> Any:
+        """A site, or nested lists of sites, that connect from this worker's machine."""
+        if isinstance(sites, list):
+            return [*map(self._dialling_here, sites)]
+        return replace(sites, dial=cast(Dial, self.machine.dial))

@@ -1,0 +1,93 @@
+"""Decides which source files belong to the project, and finds them on this machine."""
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from splitbrain.reports.formatting.text import encodable
+from splitbrain.reports.traffic.execution import SourceFile
+
+MAX_FILE_BYTES: Final = 4 << 20
+
+_SOURCE: Final = re.compile(r"\.(go|rs|py|[ch](pp|xx|\+\+)?|cc|hh|ipp|inl)$")
+_LIBRARY: Final = re.compile(
+    r"/usr/(local/)?(include|lib|lib64|share|go)/|^/etc/|/include/c\+\+/|/sysroot/|/lib/gcc/"
+    r"|/lib(64)?/python|-packages/|/src/splitbrain/|/sitecustomize\.py"
+    r"|/pkg/mod/|@v\d|^/rustc?/|/\.?(cargo|rustup)/|/(vendor|third_party|3rdparty|_?deps)/"
+)
+_GENERATED: Final = re.compile(r"\.pb\.(gw\.)?(go|cc|h)$|_pb2(_grpc)?\.py$|/target/.*/out/")
+_GO_MODULE: Final = re.compile(r'^module\s+"?([^\s"]+)', re.MULTILINE)
+
+
+class Project:
+    """Without a `root`, every source file belongs to the project, except for libraries and generated code."""
+
+    def __init__(self, root: Path | None) -> None:
+        self._root = root
+        self._files: dict[tuple[str, str], SourceFile | None] = {}
+        self._directories: dict[str, dict[Path, str]] = {}
+
+    def source(self, path: str, program: str = "") -> SourceFile | None:
+        """Return the file for a path that Python reports, or that is in the debug information of a `program`."""
+        if (path, program) not in self._files:
+            self._files[path, program] = None
+            with suppress(OSError):
+                self._files[path, program] = self._read(path, program)
+        return self._files[path, program]
+
+    def _read(self, path: str, program: str) -> SourceFile | None:
+        if not is_project_path(path):
+            return None
+        is_here = os.path.isabs(path) and os.path.isfile(path)
+        file = Path(path) if is_here else self._relocated(Path(path), program)
+        if file is None or _is_in_goroot(file) or file.stat().st_size > MAX_FILE_BYTES:
+            return None
+        if self._root is not None and not file.resolve().is_relative_to(self._root):
+            return None
+        name = min(os.path.relpath(file), str(file), key=len)
+        return SourceFile(encodable(name), file.read_text("utf-8-sig", "replace"), file.stat().st_mtime)
+
+    def _relocated(self, path: Path, program: str) -> Path | None:
+        """Find a file of a build in a container or with `-trimpath`, by the longest suffix that matches only one."""
+        if not program:
+            return None
+        if program not in self._directories:
+            self._directories[program] = {each: _go_module(each) for each in self._search_path(Path(program))}
+        is_import_path = path.suffix == ".go" and not path.is_absolute()
+        for prefix in reversed(path.parents):
+            matches = []
+            for directory, module in self._directories[program].items():
+                if is_import_path and str(prefix) not in (module, ".", "command-line-arguments"):
+                    continue
+                if os.path.isfile(candidate := directory / path.relative_to(prefix)):
+                    matches.append(candidate)
+            if matches:
+                return matches[0] if len(matches) == 1 else None
+        return None
+
+    def _search_path(self, program: Path) -> Iterator[Path]:
+        start = self._root or Path.cwd()
+        yield from (start, program.parent)
+        yield from (each for each in start.iterdir() if os.path.isdir(each))
+        for parent in (*start.parents, *program.parents):
+            if any(os.path.exists(parent / marker) for marker in (".git", "go.mod", "Cargo.toml")):
+                yield parent
+
+
+def is_project_path(path: str) -> bool:
+    """Whether a path names source code that is neither a library's nor generated."""
+    return bool(_SOURCE.search(path)) and not _LIBRARY.search(path) and not _GENERATED.search(path)
+
+
+def _go_module(directory: Path) -> str:
+    with suppress(OSError):
+        if module := _GO_MODULE.search((directory / "go.mod").read_text(errors="replace")):
+            return module[1]
+    return ""
+
+
+def _is_in_goroot(file: Path) -> bool:
+    return file.suffix == ".go" and any(_go_module(each) == "std" for each in file.parents if each.name == "src")

@@ -1,0 +1,172 @@
+"""A traced node: the programs that share a clock and a disk, and that are killed and paused together."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from signal import SIGTERM
+from typing import TYPE_CHECKING, Final
+
+from splitbrain.nemesis.injection.point_kinds import FILE, KINDS, Namer
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import derive
+
+from ..runtime import StoppedProcess
+from .file_calls import FileCalls
+from .simulation import Simulation
+from .tracer import LOOK, MOMENTS, Slice
+
+if TYPE_CHECKING:
+    from ._native._tracer import Reply
+    from .lines.recorder import Recorder
+
+APART: Final = 3 * MILLISECOND
+"""Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
+
+
+class Machine:
+    """Runs in slices, each until all its threads wait. The loop plans and runs them (_native/loop/machines.hpp).
+
+    `ran` is called with a slice and with the time from now to its end (nanoseconds). The effects of the slice must
+    not reach other machines sooner. A machine with an `address` connects through the relay, and `ran` is not told of
+    its slices that have only used the network.
+    """
+
+    def __init__(
+        self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None] | None = None, address: str = ""
+    ) -> None:
+        self.name = name
+        self.number = simulation.loop.add_machine(self, bool(address), simulation.epoch)
+        simulation.machines[name] = self
+        simulation.names.append(name)
+        self.up = False
+        self.code: int | None = None
+        """The exit code of a program that has ended by itself."""
+        self.look = LOOK
+        """How long it takes its programs to read the clock."""
+        self.starts = 0
+        """How many programs it has started."""
+        self.file_calls: FileCalls | None = None
+        """Is set if the calls on its files are kept."""
+        self.lines: Recorder | None = None
+        """Is set if its source lines are recorded."""
+        self._simulation = simulation
+        self._tracer = simulation.tracer
+        self._loop = simulation.loop
+        self._ran = ran
+        self._address = address
+        self._namers: dict[str, Namer] = {}
+
+    def start(
+        self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
+    ) -> None:
+        """Prepare these programs. They run from the first `write` or `wake` on.
+
+        Each start has a seed of its own, so that a fault elsewhere does not change the program's random numbers.
+        """
+        simulation = self._simulation
+        if self.lines is not None:
+            self.lines.note_start(simulation.now)
+        for command in commands:
+            self.starts += 1
+            seed = derive(simulation.seed, "node", self.name, str(self.starts))
+            self._tracer.start(
+                self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
+            )
+            self._loop.start(self.number, self.number * APART + seed % APART)
+        self.up, self.code = True, None
+        self._namers = {name: kind.namer() for name, kind in KINDS.items() if kind.namer}
+
+    def write(self, data: bytes) -> None:
+        """Add to its standard input, and run it at once."""
+        self._loop.run(self.number, data)
+
+    def wake(self) -> None:
+        """Plan a slice as soon as possible, because one of its sockets has become ready."""
+        self._loop.wake(self.number)
+
+    def terminate(self, signal: int = SIGTERM) -> None:
+        """Ask its programs to end."""
+        if self.up:
+            self._tracer.terminate(self.number, signal)
+            self.wake()
+
+    def listens_at(self) -> list[str]:
+        """The addresses and ports at which it accepts connections."""
+        return self._tracer.listening(self.number) if self.up else []
+
+    def kill(self) -> None:
+        """End all its processes. The files keep all that was written."""
+        if self.up:
+            self._tracer.kill(self.number)
+        if self.file_calls is not None:
+            self.file_calls.kill()
+        self._loop.kill(self.number)
+        self.up, self.code = False, None
+
+    def release(self) -> list[StoppedProcess]:
+        """Stop its processes for good, so that a debugger can attach. Returns their ids."""
+        self.pause()
+        return self._tracer.release(self.number) if self.up else []
+
+    def pause(self) -> None:
+        self._loop.set_paused(self.number, True)
+
+    def resume(self) -> None:
+        self._loop.set_paused(self.number, False)
+        self._run()
+
+    def block_writes(self, time: int) -> None:
+        """Let its threads wait for so long before they change a file. The other threads go on."""
+        if self.up:
+            self._tracer.block(self.number, time)
+
+    def drift(self, gain: int) -> None:
+        """Make its clocks run faster than time, by parts per billion."""
+        self._loop.drift(self.number, gain)
+        self._run()
+
+    def skip(self, time: int) -> None:
+        """Set all its clocks forwards for good, as if it had stood still for so long."""
+        self._loop.skip(self.number, time)
+        self._run()
+
+    def jump(self, step: int) -> None:
+        """Set its wall clock forwards or back."""
+        self._loop.jump(self.number, step)
+        self._run()
+
+    def end_stall(self, unit: int) -> None:
+        if self.up and self._tracer.end_stall(self.number, unit):
+            self.wake()
+
+    def answer(self, question: bytes, time: int, delay: int) -> bytes:
+        """See `MachineHooks`, also for the next two methods."""
+        prefix, _, details = question.partition(b"\0")
+        kind = prefix.decode()
+        if self.lines is not None and kind.startswith("lines."):
+            return self.lines.answer(kind, details, self._loop.now() + delay)
+        if self.lines is not None and kind == FILE:
+            self.lines.note_file_call(self._loop.now() + delay)
+        if kind not in self._namers:
+            stalls = self._simulation.stalls
+            return (stalls.breakpoints if kind == "code" else stalls.visit)(self.name, details)
+        stops = self._simulation.at_point(self.name, self._namers[kind].point_of(details, time))
+        if kind == FILE and self.file_calls is not None:
+            self.file_calls.add(details, self._loop.now() + delay, is_stopped=stops)
+        return b"1" if stops else b""
+
+    def end_slice(self, reply: "Reply", lasts: int) -> None:
+        done = Slice.of(reply)
+        self.code = done.code
+        if done.forced or done.remarks:
+            self._simulation.note(self.name, done)
+        if self.file_calls is not None:
+            self.file_calls.end_slice(done.moment and done.moment[0], self._loop.now() + lasts)
+        if self._ran is not None:
+            self._ran(done, lasts)
+
+    def pass_moment(self, moment: int) -> None:
+        if trigger := MOMENTS[moment]:
+            self._simulation.fire(*trigger, self)
+
+    def _run(self) -> None:
+        self._loop.run(self.number, b"")

@@ -1,0 +1,135 @@
+"""Lets the blocking code of the bench wait in virtual time. Its threads take turns, so that only one runs at a time."""
+
+import os
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from queue import SimpleQueue
+from typing import Final
+
+from splitbrain.support.units import SECOND
+
+from .simulation import Simulation
+
+UPTIME: Final = 1000 * SECOND
+"""What the monotonic clock of traced programs shows at time 0."""
+
+
+class SimulatedClock:
+    """A `RunClock` in virtual time. The simulation goes on while the main thread waits."""
+
+    def __init__(self, simulation: Simulation) -> None:
+        self.origin = UPTIME
+        self._simulation = simulation
+        self._tasks: dict[int | None, _Task] = {}
+        """By the identifiers of their threads."""
+        self._now = simulation.loop.now
+
+    @property
+    def now(self) -> int:
+        return UPTIME + self._now() - self.origin
+
+    @property
+    def wall(self) -> float:
+        return (self._simulation.epoch + self._simulation.now) / SECOND
+
+    def sleep(self, seconds: float) -> None:
+        self.wait(seconds, lambda: False)
+
+    def sleep_until(self, seconds: float, is_due: Callable[[], bool]) -> None:
+        """Only for a spawned thread. The main thread asks `is_due`, which spares two switches each time."""
+        task, timers, delay = self._tasks[threading.get_ident()], self._simulation.timers, round(seconds * SECOND)
+
+        def look() -> None:
+            if is_due():
+                task.resume(task.turn)
+            else:
+                timers.call(delay, look)
+
+        timers.call(delay, look)
+        task.suspend()
+
+    def spawn(self, function: Callable[[], None]) -> Callable[[], bool]:
+        task = _Task(function)
+        self._tasks[task.thread.ident] = task
+        self._simulation.timers.call(0, task.resume, task.turn)
+        return lambda: not task.is_over
+
+    def wait(self, seconds: float | None, done: Callable[[], object]) -> None:
+        """Wait until `done`, for so long at most. A spawned thread asks `done` again only after its `alarm`.
+
+        The main thread asks it after each `Loop.step`, so slices that Python is not told of cannot end the wait.
+        """
+        simulation = self._simulation
+        delay = None if seconds is None else round(seconds * SECOND)
+        task = self._tasks.get(threading.get_ident())
+        if task is None:
+            until = None if delay is None else self._now() + delay
+            while not done() and simulation.step(until):
+                pass
+        elif not done():
+            if delay is not None:
+                simulation.timers.call(delay, task.resume, task.turn)
+            task.suspend()
+
+    def alarm(self) -> Callable[[], None]:
+        """A function that ends the next `wait` of this thread. The main thread needs none."""
+        task = self._tasks.get(threading.get_ident())
+        return (lambda: None) if task is None else partial(task.resume, task.turn)
+
+    def close(self) -> None:
+        """End the spawned threads."""
+        for task in self._tasks.values():
+            task.cancel()
+
+
+class _Task:
+    """A thread that runs only between `resume` and its next `suspend`."""
+
+    def __init__(self, function: Callable[[], None]) -> None:
+        self.turn = 0
+        """Counts its waits, so that the timeout of an earlier wait does not end a later one."""
+        self.is_over = False
+        self._is_cancelled = False
+        self._go: SimpleQueue[None] = SimpleQueue()
+        self._back: SimpleQueue[Exception | None] = SimpleQueue()
+        self.thread = threading.Thread(target=self._run, args=(function,), daemon=True)
+        self.thread.start()
+
+    def resume(self, turn: int) -> None:
+        """Let it run, if it is still in that wait. Raises the error with which it ends."""
+        if turn == self.turn and not self.is_over:
+            self.turn += 1
+            with suppress(OSError):  # see cpu_affinity.py
+                os.sched_setaffinity(self.thread.native_id or 0, os.sched_getaffinity(0))
+            self._go.put(None)
+            if error := self._back.get():
+                raise error
+
+    def suspend(self) -> None:
+        self._back.put(None)
+        self._await_turn()
+
+    def cancel(self) -> None:
+        self._is_cancelled = True
+        self._go.put(None)
+        self.thread.join()
+
+    def _await_turn(self) -> None:
+        self._go.get()
+        if self._is_cancelled:
+            raise SystemExit
+
+    def _run(self, function: Callable[[], None]) -> None:
+        failure = None
+        try:
+            self._await_turn()
+            function()
+        except SystemExit:
+            pass
+        except Exception as error:
+            failure = error
+        finally:
+            self.is_over = True
+            self._back.put(failure)

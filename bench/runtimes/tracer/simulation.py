@@ -1,0 +1,232 @@
+"""The virtual time of a run with traced programs, and the tracer that all its machines share."""
+
+import os
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from datetime import UTC, datetime
+from pathlib import Path
+from time import time_ns
+from typing import TYPE_CHECKING, Final, Literal
+
+from splitbrain.errors import OverloadError, UsageError
+from splitbrain.nemesis.fault import TriggerEvent
+from splitbrain.nemesis.injection.point_kinds import Point
+from splitbrain.nemesis.injection.primitives import Named
+from splitbrain.nemesis.injection.suspension_points import STALL, SuspensionDecision, SuspensionPoint
+from splitbrain.support.units import SECOND
+from splitbrain.systems.random_streams import derive
+
+from ...definition.dates import SEEDED
+from ...definition.rules import CompatFlags
+from ..permission_hints import remedy
+from .call_log import TracerFiles
+from .isolation import has_random_addresses
+from .quotas import quotas
+from .self_test import best_isolation, obstacle
+from .tracer import Slice, Tracer
+
+if TYPE_CHECKING:
+    from .machine import Machine
+    from .suspension.callbacks import StallQuestions
+
+WORKSPACE: Final = Path("/sys/nodes")
+"""The name by which traced programs know the workspace."""
+EARLIEST: Final = 1_900_000_000
+"""Without a date, wall clocks begin within a year after this second, which is in March 2030."""
+YEAR: Final = 365 * 86_400
+SPREAD: Final = 1000
+"""With a date, they begin within so many seconds after its midnight."""
+NAMED: Final = 3
+"""The number of files that a warning names."""
+MOST_KEPT, ALWAYS_KEPT = 64 << 20, 256
+"""A run keeps so many bytes of its transfers, and of its writes, for the report, and from then on so many of each."""
+_TODAY: Final = CompatFlags()
+OVERLOADED: Final = "overloaded"
+"""The remark with which the native tracer reports a storm."""
+_UNREPEATABLE: Final = re.compile(r".*(was interrupted by force|which is outside the run)")
+"""The remarks of _native/watchdog.hpp and _native/outside.hpp, without their conclusions."""
+
+
+def require_tracer() -> None:
+    """Raises UsageError if this machine cannot run the tracer."""
+    quotas(os.environ)
+    if reason := obstacle():
+        ways = "; or ".join(filter(None, (remedy(reason), "use --mode real")))
+        raise UsageError(f"programs cannot be simulated here, because {reason}: {ways}")
+
+
+def with_subjects(machines: Mapping[str, Iterable[str]]) -> list[str]:
+    """Sentences such as `n1 and n2 each called mq_open`, given the machines of each predicate."""
+    sentences = []
+    for predicate, names in machines.items():
+        *others, last = sorted(names)
+        sentences.append(f"{', '.join(others)} and {last} each {predicate}" if others else f"{last} {predicate}")
+    return sentences
+
+
+class VirtualTimers:
+    """The lever `Time` in the loop of a tracer."""
+
+    def __init__(self, tracer: Tracer) -> None:
+        self._loop = tracer.loop
+
+    @property
+    def now(self) -> int:
+        return self._loop.now()
+
+    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
+        """Call the function after `delay` nanoseconds."""
+        self._loop.plan(delay, function, arguments)
+
+    def standstill(self) -> AbstractContextManager[None]:
+        """Do nothing, because programs run only between two calls."""
+        return nullcontext()
+
+
+class Simulation:
+    """Time jumps from one event to the next. Times are nanoseconds."""
+
+    stalls: "StallQuestions"
+    """Is set before the tracer asks at stall points."""
+
+    def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = _TODAY) -> None:
+        self.workspace = workspace
+        self.seed = seed
+        self.is_former = not rules.has_faithful_machine
+        self.epoch = _first_second(seed, date) * SECOND
+        """The time that wall clocks show at time 0, since 1970."""
+        self.names: list[str] = []
+        """The names of the machines. The places are the numbers by which the tracer knows them."""
+        self.forced = False
+        """Whether a thread was interrupted at a moment that real time chose."""
+        self.fire: Callable[[TriggerEvent, str, Named], object] = lambda moment, type_, machine: None
+        """Tells the injector that a machine is at a moment of its disk (`Slice.moment`). The world sets it."""
+        self.at_point: Callable[[str, Point], bool] = lambda machine, point: False
+        """Asks the injector whether a fault begins at the point to which a machine has come. The world sets it."""
+        self.machines: dict[str, Machine] = {}
+        self._is_overloaded = False
+        self._asked: set[str] = set()
+        self.losing_all: set[str] = set()
+        """The machines whose next power failure keeps no unsynced data."""
+        self.mapped: set[str] = set()
+        """The files that kept their writes in a power failure only because the tracer cannot see writes to memory."""
+        self.advice: defaultdict[str, set[str]] = defaultdict(set)
+        """Further warnings without their subjects, each with its machines."""
+        self._remarks: defaultdict[str, set[str]] = defaultdict(set)
+        self._room = {"transfer": MOST_KEPT, "write": MOST_KEPT}
+        self._log = TracerFiles()
+        self._started_ns = time_ns()
+        self.tracer = Tracer(
+            workspace,
+            best_isolation(),
+            is_former=self.is_former,
+            hides_bytecode=rules.hides_bytecode,
+            holds_first_writes=rules.holds_first_writes,
+        )
+        self.loop = self.tracer.loop
+        self.timers = VirtualTimers(self.tracer)
+        self.step = self.loop.step
+
+    @property
+    def now(self) -> int:
+        return self.loop.now()
+
+    @property
+    def date(self) -> str:
+        """The day on which the run begins."""
+        return f"{datetime.fromtimestamp(self.epoch // SECOND, UTC):%Y-%m-%d}"
+
+    @property
+    def remarks(self) -> list[str]:
+        """Sentences about the things that were not simulated. Each names the machines that did it."""
+        return with_subjects(self._remarks)
+
+    @property
+    def warnings(self) -> list[str]:
+        """The remarks, the advice, and a sentence on the files that no power failure could test."""
+        said = [*self.remarks, *with_subjects(self.advice)]
+        if not self.mapped:
+            return said
+        files = ", ".join(sorted(self.mapped)[:NAMED]) + (", …" if len(self.mapped) > NAMED else "")
+        untested = "memory-mapped files that are too large or too numerous to track never lose data"
+        return [*said, f"{untested}, so a missing sync goes undetected in: {files}"]
+
+    def skip(self, name: str, time: int) -> None:
+        """See the lever `Simulator`."""
+        self.machines[name].skip(time)
+
+    def lose_all(self, name: str) -> None:
+        """See the lever `Simulator`."""
+        self.losing_all.add(name)
+
+    def ask_at(self, kind: str) -> None:
+        """See the lever `Simulator`."""
+        if kind not in self._asked:
+            self._asked.add(kind)
+            self.tracer.ask_at(kind)
+
+    def ask_at_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
+        """See the lever `Simulator`."""
+        from .suspension.callbacks import StallQuestions  # Most runs do without its libraries.
+
+        self.stalls = StallQuestions(decide, self.locate, lambda server, warning: self.advice[warning].add(server))
+        self.ask_at(STALL)
+
+    def locate(self, path: Path) -> Path:
+        """Return this machine's path for one that a traced program sees."""
+        return self.workspace / path.relative_to(WORKSPACE) if path.is_relative_to(WORKSPACE) else path
+
+    def end_stall(self, name: str, unit: int) -> None:
+        """See the lever `Simulator`."""
+        self.machines[name].end_stall(unit)
+
+    def kept(self, kind: Literal["transfer", "write"], data: bytes) -> bytes:
+        """As much of a transfer or a write as the run keeps for its report."""
+        self._room[kind] -= len(data)
+        return data if self._room[kind] >= 0 else data[:ALWAYS_KEPT]
+
+    def note(self, machine: str, done: Slice) -> None:
+        """Remember what the tracer could not simulate in a slice. Raises WorldError after a storm."""
+        if OVERLOADED in done.remarks:
+            self._end_storm(machine)
+        self.forced |= done.forced
+        for remark in (each for each in done.remarks if each != OVERLOADED):
+            self._remarks[remark].add(machine)
+
+    def close(self) -> None:
+        """End all programs."""
+        self.tracer.close()
+        if not self._log.entries:
+            self._log = TracerFiles.take(self.workspace)
+
+    def calls(self, origin: int = 0) -> bytes:
+        """The packed log of calls, after `close`. Its times count from `origin`."""
+        causes = [found[0] for remark in self.remarks if (found := _UNREPEATABLE.match(remark))]
+        if has_random_addresses():
+            causes.append("memory addresses are random in this container, unless it has no seccomp profile")
+        return self._log.packed(self.names, origin, causes)
+
+    def files_read(self) -> tuple[str, ...]:
+        """Return the files outside the workspace that the programs have read, after `close`."""
+        return self._log.files_read(self._started_ns)
+
+    def server_files(self) -> list[str]:
+        """Return the paths that the servers have executed or tried to read, after `close`."""
+        return self._log.server_files()
+
+    def _end_storm(self, machine: str) -> None:
+        """The error comes once, so that the world can still be closed."""
+        if not self._is_overloaded:
+            self._is_overloaded = True
+            raise OverloadError(
+                f"overloaded: {machine} did far more work than a real machine could, as in a retry storm. The run was "
+                "stopped without checking recovery: try --mode real, or lower --rate"
+            )
+
+
+def _first_second(seed: int, date: str) -> int:
+    if date == SEEDED:
+        return EARLIEST + derive(seed, "epoch") % YEAR
+    return int(datetime.fromisoformat(date).replace(tzinfo=UTC).timestamp()) + derive(seed, "epoch") % SPREAD

@@ -1,0 +1,1 @@
+"""Finds and names the stall points in the code of programs. Start at callbacks.py."""

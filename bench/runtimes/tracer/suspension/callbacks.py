@@ -1,0 +1,109 @@
+"""Answers the tracer's questions on stalls (_native/stalls/): where a file has points, and whether a thread stands."""
+
+import os
+import struct
+from collections.abc import Callable
+from functools import cache, lru_cache, partial
+from pathlib import Path
+from typing import Final
+
+from elftools.common.exceptions import ELFError
+
+from splitbrain.nemesis.injection.suspension_points import SuspensionDecision, SuspensionPoint
+
+from . import names, source
+from .code import PAUSE, Code, CodePoint
+
+_HEAD, _BREAKPOINT = struct.Struct("<7q"), struct.Struct("<Ic?xx")
+_QUESTION, _ANSWER = struct.Struct("<qii"), struct.Struct("<4q")
+_WITHOUT_GO: Final = (0,) * 5
+_AT_CALL: Final = -1
+_CALLS: Final = {
+    0: "read", 1: "write", 2: "open", 3: "close", 18: "pwrite", 19: "readv", 20: "writev", 44: "sendto", 45: "recvfrom",
+    46: "sendmsg", 47: "recvmsg", 73: "flock", 74: "fsync", 75: "fdatasync", 77: "ftruncate", 82: "rename",
+    87: "unlink", 202: "futex", 220: "semop", 257: "openat", 263: "unlinkat", 264: "renameat", 296: "pwritev",
+    316: "renameat2",
+}  # fmt: skip
+
+
+class StallQuestions:
+    """`locate` gives the bench's path for one of a traced program. `warn` gets a server and a predicate."""
+
+    def __init__(
+        self,
+        decide: Callable[[str, SuspensionPoint, int], SuspensionDecision],
+        locate: Callable[[Path], Path],
+        warn: Callable[[str, str], None],
+    ) -> None:
+        self._decide, self._locate, self._warn = decide, locate, warn
+        self._files: list[Code] = []
+
+    def breakpoints(self, server: str, question: bytes) -> bytes:
+        """The question has a program, and a file of code that it has mapped."""
+        program, path = (Path(os.fsdecode(each)) for each in question.split(b"\0"))
+        is_removed = path.name.endswith(" (deleted)")  # as the tracer's copy of libstdc++ is
+        if is_removed or names.INTERPRETER.match(program.name) or names.SYSTEM_LIBRARY.match(path.name):
+            return b""
+        if names.RUNTIME.match(path.name):
+            return _HEAD.pack(0, True, *_WITHOUT_GO)
+        try:
+            status = (path := self._locate(path)).stat()
+            code, runtime, breakpoints = _read(path, (status.st_ino, status.st_size, status.st_mtime_ns))
+        except (OSError, ValueError, LookupError, ELFError, struct.error):
+            self._warn(
+                server,
+                f"ran {path.name}, whose machine code cannot be analyzed, so its threads are suspended only at system "
+                "calls",
+            )
+            return b""
+        self._files.append(code)
+        return _HEAD.pack(len(self._files) - 1, False, *runtime) + breakpoints
+
+    def visit(self, server: str, question: bytes) -> bytes:
+        time, file, place = _QUESTION.unpack(question)
+        point = _at_call(place) if file == _AT_CALL else _in_code(self._files[file], place)
+        return _ANSWER.pack(*self._decide(server, point, time))
+
+
+@lru_cache(256)
+def _read(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
+    code = Code(path)
+    packed = (
+        _BREAKPOINT.pack(code.elf.offset_of(each.address), code.byte_at(each), each.step == PAUSE)
+        for each in code.points
+    )
+    return code, _go_runtime(code) if code.go else _WITHOUT_GO, b"".join(packed)
+
+
+def _go_runtime(code: Code) -> tuple[int, ...]:
+    wanted = ("runtime.debugCallV1", "runtime.debugCallV2", "time.Sleep", "syscall.Syscall")
+    old_call, call, sleep, system_call = map(code.offset_of, wanted)
+    if not ((old_call or call) and (sleep or system_call)):
+        raise LookupError("no goroutine of this program can be made to sleep")
+    return call or old_call, sleep, system_call, bool(call), code.place_of_pins()
+
+
+@cache
+def _in_code(code: Code, place: int) -> SuspensionPoint:
+    point: CodePoint = code.points[place]
+    symbol = source.symbol_of(code, point)
+    step = f"{'after' if point.is_after else 'before'} {point.step}" + f" #{point.number}" * (point.number > 1)
+    return SuspensionPoint(
+        symbol=symbol,
+        step=step,
+        is_plain=point.is_plain,
+        is_standard=bool(names.STANDARD.match(symbol)),
+        in_source=partial(source.place_of, code, point),
+        function=partial(source.function_of, code, point),
+    )
+
+
+@cache
+def _at_call(number: int) -> SuspensionPoint:
+    earlier, call, when = _CALLS[number >> 16], _CALLS[number >> 1 & 0x7FFF], "after" if number & 1 else "before"
+    return SuspensionPoint(
+        symbol="",
+        step=f"{when} the {call} that follows {earlier}",
+        in_source=lambda: f"{when} the system call `{call}`, which followed `{earlier}`",
+        function=lambda: call,
+    )

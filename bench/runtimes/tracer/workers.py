@@ -1,0 +1,221 @@
+"""The workers of an adapter under the tracer. Their launcher is one traced machine, and each takes an address."""
+
+import os
+import pickle
+import select
+import socket
+import sys
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+from splitbrain.errors import WorldError
+
+from ..crash import tail_of
+from ..processes.clients import worker
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.pipe import HEADER, MessagePipe, take_message
+from ..processes.launch import search_path
+from ..processes.networks.link import CHUNK
+from .call_log import ADAPTER
+from .environment import of_adapter
+from .inline_workers import InlineWorker
+from .machine import Machine
+from .simulated_clock import SimulatedClock
+from .simulation import WORKSPACE, Simulation
+
+T = TypeVar("T")
+
+DOOR: Final = ".launcher"
+"""The socket in the workspace at which the launcher calls the bench."""
+PATIENCE: Final = 120.0
+"""Virtual seconds that the launcher has to start, and to load the adapter."""
+
+
+class TracedLauncher:
+    """A `LauncherProcess` at `address`, with further `variables`. Raises WorldError if it does not start.
+
+    It loads the `modules` at its start, so that not each worker does.
+    """
+
+    def __init__(
+        self,
+        simulation: Simulation,
+        clock: SimulatedClock,
+        address: str,
+        log: Path,
+        variables: Mapping[str, str],
+        modules: Sequence[str] = (),
+    ) -> None:
+        self.machine = Machine(simulation, ADAPTER, address=address)
+        self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
+        self._clock = clock
+        self._lines: dict[int, TracedLine] = {}
+        self._poll = select.epoll()
+        simulation.loop.watch(self.machine.number, self._poll.fileno(), self._hear)
+        simulation.loop.report_all(self.machine.number, True)  # Each slice may call at the door.
+        with _listener(simulation.workspace, DOOR) as door:
+            # The collector would find nothing while modules load. The launcher turns it on again.
+            imports = ", ".join((worker.__name__, *modules))
+            program = f"import gc; gc.disable(); import {imports}; {worker.__name__}.call_bench()"
+            command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
+            directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
+            environment = {**of_adapter(os.environ), **variables, "PYTHONPATH": search_path()}
+            self.machine.start([command], directory, log, environment)
+            self.machine.wake()
+            self.control: MessagePipe = self.line(self._accept(door, log))
+            self.descriptors = self._accept(door, log)
+        simulation.loop.report_all(self.machine.number, False)
+
+    def line(self, end: socket.socket) -> MessagePipe:
+        line = TracedLine(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
+        self._lines[line.fileno()] = line
+        self._poll.register(line, select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP | select.EPOLLET)
+        return line
+
+    def wait(self) -> None:
+        """The launcher ends with the tracer."""
+        for line in self._lines.values():
+            line.close()
+        self._poll.close()
+
+    def _accept(self, door: socket.socket, log: Path) -> socket.socket:
+        calls = select.poll()
+        calls.register(door, select.POLLIN)
+        self._clock.wait(PATIENCE, lambda: calls.poll(0) or self.machine.code is not None)
+        if not calls.poll(0):
+            raise WorldError(f"the client launcher process failed to start: {tail_of(log)}")
+        return door.accept()[0]
+
+    def _hear(self) -> None:
+        """A slice has ended, so the bench may know what workers have said in it."""
+        for line, events in [(self._lines[number], events) for number, events in self._poll.poll(0)]:
+            line.exchange(events)
+
+
+class TracedLine:
+    """A `MessagePipe` that never blocks in real time.
+
+    `wake` has the workers run, and `heard` is called for each message.
+    """
+
+    def __init__(self, end: socket.socket, clock: SimulatedClock, wake: Callable[[], None]) -> None:
+        end.setblocking(False)
+        self.heard: Callable[[], None] | None = None
+        self.closed = False
+        self._socket = end
+        self._clock = clock
+        self._wake = wake
+        self._alarm: Callable[[], None] | None = None
+        self._unsent = bytearray()
+        self._unread = bytearray()
+        self._messages: deque[bytes] = deque()
+        self._has_ended = False
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
+
+    def send(self, message: Any) -> None:
+        self.send_bytes(pickle.dumps(message))
+
+    def send_bytes(self, data: bytes) -> None:
+        self._unsent += HEADER.pack(len(data)) + data
+        self._write()
+
+    def poll(self, timeout: float) -> bool:
+        self._alarm = self._clock.alarm()
+        self._clock.wait(timeout, self._is_ready)
+        self._alarm = None
+        return self._is_ready()
+
+    def recv(self) -> Any:
+        if not (self._messages or self._has_ended) and not self.poll(PATIENCE):
+            raise TimeoutError(f"the adapter did not respond within {PATIENCE:g} s")
+        if not self._messages:
+            raise EOFError
+        return pickle.loads(self._messages.popleft())
+
+    def close(self) -> None:
+        self.closed = True
+        self._socket.close()
+        self._wake()
+
+    def exchange(self, events: int) -> None:
+        """Move the bytes that can be moved now, and tell whoever waits for a message. `events` are epoll's."""
+        if self.closed:
+            return
+        if self._unsent:
+            with suppress(OSError):  # the worker has ended, which `_read` finds out
+                self._write()
+        if events != select.EPOLLOUT:
+            self._read(may_end=bool(events & select.EPOLLRDHUP))
+        while self.heard is not None and (self._messages or self._has_ended):
+            self.heard()
+        if self._alarm is not None and self._is_ready():
+            self._alarm()
+
+    def _write(self) -> None:
+        try:
+            del self._unsent[: self._socket.send(self._unsent)]
+        except BlockingIOError:
+            return
+        self._wake()
+
+    def _read(self, *, may_end: bool) -> None:
+        try:
+            while data := self._socket.recv(CHUNK):
+                self._unread += data
+                if len(data) < CHUNK and not may_end:
+                    break
+            self._has_ended = not data
+        except BlockingIOError:
+            pass
+        except ConnectionError:
+            self._has_ended = True
+        while self._unread and (message := take_message(self._unread)) is not None:
+            self._messages.append(message)
+        if self._unread and not self._has_ended:  # the worker waits for room
+            self._wake()
+
+    def _is_ready(self) -> bool:
+        return self._has_ended or bool(self._messages)
+
+
+class SimulatedMailbox(Mailbox[T]):
+    """Virtual time passes while the main loop waits."""
+
+    def __init__(self, clock: SimulatedClock) -> None:
+        super().__init__()
+        self._clock = clock
+        self._has_rung = False
+
+    def ring(self) -> None:
+        """End the present wait, although there is no event."""
+        self._has_rung = True
+
+    def put(self, event: T) -> None:
+        self.add(event)
+
+    def watch(self, line: MessagePipe, read: Callable[[], None]) -> None:
+        assert isinstance(line, TracedLine | InlineWorker)
+        line.heard = read
+
+    def forget(self, line: MessagePipe) -> None:
+        assert isinstance(line, TracedLine | InlineWorker)
+        line.heard = None
+
+    def get(self, timeout: float | None) -> T | None:
+        self._clock.wait(timeout, lambda: self._has_rung or self._events)
+        self._has_rung = False
+        return self.take()
+
+
+def _listener(folder: Path, name: str) -> socket.socket:
+    """Listen at a local socket in a folder whose path may be too long for the address of a socket."""
+    opened = os.open(folder, os.O_PATH)
+    try:
+        return socket.create_server(f"/proc/self/fd/{opened}/{name}", family=socket.AF_UNIX)
+    finally:
+        os.close(opened)

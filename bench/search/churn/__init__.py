@@ -1,0 +1,1 @@
+"""Quorum churn repeatedly changes which servers can form a majority. Start at strategy.py."""

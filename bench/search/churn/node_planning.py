@@ -1,0 +1,73 @@
+"""Draws the scenes of a walk for Python nodes and asyncio services.
+
+Consecutive scenes share a style, because a deep bug usually needs the same kind of step several times in a row.
+"""
+
+from collections.abc import Collection, Iterator
+from random import Random
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.sampling import weighted
+from splitbrain.nemesis.scene import Ending, Rule, Scene
+
+
+def node_scenes(
+    families: Collection[str], servers: int, random: Random, *, has_message_classes: bool
+) -> Iterator[Scene]:
+    """An endless walk in a group of this many servers that uses only these fault families."""
+    rules: list[Rule] = ["none"]
+    if has_message_classes:
+        rules += [rule for rule, family in search_tuning.RULE_FAMILIES.items() if family in families]
+    yield Scene(writes=1, ends_at="response")
+    while True:
+        if random.random() < search_tuning.PLAIN_STYLES:
+            scenes = _plain_style(search_tuning.ENDINGS[0], servers, random)
+        else:
+            scenes = _mixed_style(families, servers, random)
+        yield from _with_rule(scenes, random.choice(rules), families, random)
+
+
+def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
+    """Isolate one leader after another."""
+    served, hides = random.choice(search_tuning.SERVED_SCENES), random.choice(search_tuning.HIDES)
+    writes, stranded = random.choice(search_tuning.NODE_WRITES), random.choice(search_tuning.NODE_STRANDED)
+    for _ in range(search_tuning.NODE_STYLE):
+        ending = weighted(endings, random)
+        yield Scene(
+            writes=random.randint(1, writes) if random.random() < served else 0,
+            ends_at=ending,
+            packets=random.randint(1, search_tuning.ELECTION_PACKETS * (servers // 2)) if ending == "packets" else 1,
+            stranded=stranded,
+            hides=random.random() < hides,
+            returns=random.choice(("first", "last")) if servers > 4 else "first",
+        )
+
+
+def _mixed_style(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+    """Add kills, pauses and restarts, also of followers."""
+    ways = {way: weight for way, weight in random.choice(search_tuning.WAYS).items() if way in families}
+    restarts = random.choice(search_tuning.NODE_RESTARTS) if "kill" in families else 0
+    follower_leaves = random.choice(search_tuning.FOLLOWER_LEAVES)
+    keeps_key = random.random() < search_tuning.KEEPS_KEY
+    for scene in _plain_style(random.choice(search_tuning.ENDINGS), servers, random):
+        way = weighted(ways, random)
+        has_restart = way == "partition" and random.random() < restarts
+        yield replace(
+            scene,
+            leaves="follower" if random.random() < follower_leaves else "leader",
+            by=way,
+            restarts=weighted(search_tuning.RESTARTED, random) if has_restart else "nobody",
+            keeps_key=keeps_key,
+        )
+
+
+def _with_rule(scenes: Iterator[Scene], rule: Rule, families: Collection[str], random: Random) -> Iterator[Scene]:
+    """Restarts come with more races, because a forgotten vote matters only if there is a second candidate."""
+    reply_class = random.choice(search_tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
+    races = max(search_tuning.RACES) if rule == "restart" else random.choice(search_tuning.RACES)
+    for scene in scenes:
+        if "pause" in families and random.random() < races:  # Isolate the first winner before it stops a second one.
+            scene = replace(scene, races=True, ends_at="broadcast", packets=1)
+        yield replace(scene, rule=rule, reply_class=reply_class)

@@ -1,0 +1,179 @@
+"""Draws the scenes of a walk."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from itertools import islice
+from random import Random
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.nemesis.sampling import weighted
+from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse
+from splitbrain.systems.groups import defines
+from splitbrain.systems.random_streams import stream
+
+from ...definition.catalogue import is_users
+from ...definition.test import Test
+from ...runner.preparation import deploy, resolve
+from ...runner.requests.read_only import reads_of
+from ...runner.requests.scenario import plain_writes
+from ..crash_points.planning import is_traced, leaves_faults_open
+from ..sizes import given
+from .node_planning import node_scenes
+from .variations import with_variations
+
+
+def is_store(test: Test) -> bool:
+    """Whether the system is searched as a store, and not as an application.
+
+    A lone primary or gateway gives a system the faults of an application. With a bundled workload and without checks of
+    its own, it is a store all the same.
+    """
+    system, _ = resolve(test)
+    has_checks = system.database is not None and defines(system.database, "checks")
+    return not system.fault_model.application or not (has_checks or is_users(test.workload))
+
+
+def can_walk(test: Test) -> bool:
+    """Whether a group of servers may be cut, and its majority should go on."""
+    if not leaves_faults_open(test) or not (is_traced(test) or _suits_node_walks(test)):
+        return False
+    has_failovers = resolve(test)[0].fault_model.failover != 0
+    return has_failovers and is_store(test) and "partition" in _families(test) and bool(_walkable_groups(test))
+
+
+def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
+    """The test with the plan of a walk of so many scenes, within one group. Walks of nodes always have triggers."""
+    group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
+    model, random = resolve(test)[0].fault_model, stream(test.seed, "nemesis", "walk")
+    if model.traced and has_triggers:
+        drawn = _triggered_scenes(size, random)
+    elif model.traced:
+        drawn = _scenes(_families(test), size, random)
+    else:
+        families = _families(test)
+        drawn = node_scenes(families, size, random, has_message_classes=not model.sockets)
+        if test.rules.varies_node_search:
+            drawn = with_variations(drawn, families, size, test.seed, has_message_classes=not model.sockets)
+    walk = tuple(replace(scene, group=group) for scene in islice(drawn, scenes))
+    return replace(test, plan=Plan((), Outline(test.time), walk=walk))
+
+
+def _suits_node_walks(test: Test) -> bool:
+    """A walk sends its own reads and writes, so it needs a workload of keys whose length the user has left open."""
+    if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(given(test)):
+        return False
+    if is_users(test.workload):  # It may rely on the order of its requests.
+        return False
+    _, workload = resolve(test)
+    calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+    return bool(reads_of(workload, calls) and plain_writes(calls))
+
+
+def _walkable_groups(test: Test) -> list[tuple[str, int]]:
+    """The names and sizes of the groups of three or more servers. The only group of a system needs no name."""
+    system, _ = resolve(test)
+    sizes = Counter(deploy(system, test).groups.values())
+    declared = system.database.groups if system.database else {}
+    if declared and not any(group.clients for group in declared.values()):
+        return []
+    return [
+        (name if len(sizes) > 1 else "", size)
+        for name, size in sizes.items()
+        if 3 <= size <= test.clients and system.fault_model.tolerance(name).cut
+    ]
+
+
+def _families(test: Test) -> set[str]:
+    system, _ = resolve(test)
+    model = system.fault_model.among(deploy(system, test).groups)
+    names = {*parse(test.faults, model), *(("kill", "pause", "power") if is_swarm(test.faults) else ())}
+    if not model.traced:
+        names.update(demanded(test.faults, model))
+    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
+        names.discard("power")
+    return names.intersection(allowed(model))
+
+
+def _triggered_scenes(servers: int, random: Random) -> Iterator[Scene]:
+    """Strand writes at a leader, and then isolate a few of its successors as each is elected or commits."""
+    while True:
+        writes = random.randint(1, min(search_tuning.WRITES))
+        yield Scene(writes=writes, ends_at="response", stranded=random.choice(search_tuning.TRIGGERED_STRANDED))
+        rounds = random.choice(search_tuning.ELECTION_ROUNDS)
+        for _ in range(random.choice(search_tuning.INTERRUPTED_LEADERS)):
+            scene = random.choice((Scene(ends_at="broadcast", packets=rounds), Scene(ends_at="response")))
+            yield replace(scene, returns=random.choice(("first", "last")) if servers > 4 else "first")
+
+
+@dataclass(frozen=True)
+class _Style:
+    """The chances of some scenes in a row (search_tuning.py)."""
+
+    cuts_short: float
+    restarts: float
+    ways: dict[Way, int]
+    writes: int
+    floods: float
+    stranded: int
+    keeps_key: bool
+
+
+def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+    scene = None
+    while True:
+        style = _Style(
+            cuts_short=random.choice(search_tuning.CUTS_SHORT),
+            restarts=random.choice(search_tuning.RESTARTS),
+            ways={way: weight for way, weight in random.choice(search_tuning.WAYS).items() if way in families},
+            writes=random.choice(search_tuning.WRITES),
+            floods=random.choice(search_tuning.FLOODS),
+            stranded=random.choice(search_tuning.STRANDED),
+            keeps_key=random.random() < search_tuning.KEEPS_KEY,
+        )
+        for _ in range(search_tuning.STYLE):
+            scene = _scene(style, scene, servers // 2, random)
+            chance = style.restarts * (search_tuning.AFTER_WHOLE if scene.writes else 1)
+            if scene.by == "partition" and random.random() < chance:
+                scene = _with_restart(scene, families, random)
+            yield scene
+
+
+def _scene(style: _Style, before: Scene | None, followers: int, random: Random) -> Scene:
+    """`followers` is the number of followers in a smallest majority."""
+    if random.random() < _chance_to_cut_short(style, before):
+        writes, packets = 0, round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
+    else:
+        writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.writes)
+        packets = random.randint(1, search_tuning.WRITE_PACKETS * followers)
+    way = weighted(style.ways, random)
+    return Scene(
+        writes=writes,
+        packets=packets,
+        leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (followers**2) else "follower",
+        by=way,
+        stranded=random.randint(1, style.stranded) if style.stranded and way == "partition" else 0,
+        returns=random.choice(("first", "last")) if followers > 1 else "first",
+        keeps_key=style.keeps_key,
+    )
+
+
+def _chance_to_cut_short(style: _Style, before: Scene | None) -> float:
+    if before is None:
+        return 0
+    if before.restarts != "nobody":
+        return style.cuts_short * search_tuning.AFTER_RESTART
+    return style.cuts_short * (1 if before.leaves == "leader" else search_tuning.WITH_LEADER)
+
+
+def _with_restart(scene: Scene, families: Collection[str], random: Random) -> Scene:
+    """Most fault models let all servers stop only in a power failure."""
+    restarts = weighted(search_tuning.RESTARTED, random)
+    wants_power = restarts == "all" or "kill" not in families or random.random() < search_tuning.POWER_FAILURES
+    if wants_power and "power" in families:
+        return replace(scene, restarts=restarts, loses_power=True)
+    return replace(scene, restarts=restarts) if "kill" in families else scene

@@ -1,0 +1,122 @@
+"""One walk with its repeats. A system may not suit the sizes that the search has chosen, or walks at all:
+
+it does not start with these sizes             the walk gets the usual sizes
+it fails without faults, only with these       excused, and the same
+the walk tests too little, and all recovers    drawn faults take its place
+
+The user is told each time, and the search goes on without that choice.
+"""
+
+from collections.abc import Collection
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis import search_tuning
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.failure import failure_of, failures_of
+
+from ...definition.test import Test
+from ...run import RunResult
+from ...runner.replay_command import command
+from ...shrinking.churn_passes import scenes_played
+from ..search_run import QUOTED, SearchRun
+from ..sizes import with_usual
+from .localization import blame_scenes
+
+CHOICES: Final = ("servers", "keys", "clients")
+"""The sizes that a system may mind, the likeliest first."""
+
+
+class WalkRun(SearchRun):
+    """`effort` begins with the sizes that the search has chosen, and loses those that it gives up."""
+
+    def judge(self, test: Test) -> None:
+        choices = [name for name in CHOICES if name in dict(self.effort.sizes)]
+        try:
+            result = self._counted(self._run(test))
+        except (ContractError, UsageError) as error:  # Both come before any fault.
+            if not choices:
+                raise
+            self.judge(self._give_up(choices[0], test, str(error), command(_without_faults(test))))
+            return
+        if result.found_by and choices:
+            self._hold_until_control(result)
+            if (proof := self._proof_of_limit(test)) is not None:
+                self.judge(self._give_up(choices[0], test, proof.record.sentence, self._shown(proof)))
+                return
+        if has_tested_little(result):
+            self._replace(result)
+        else:
+            self._hold(result, *self._advice(result))
+
+    def find_place(self, unplaced: Collection[str]) -> None:
+        failure = failure_of(self.result)
+        if failure is None or not self.result.plan.walk:
+            return
+        self.sites = replace(self.sites, unplaced=failure.key)
+        if failure.key not in unplaced:
+            with self._blaming():
+                blame_scenes(self._investigation, lambda shorter: self._hold(shorter, *self._advice(shorter)))
+
+    def _counted(self, first: RunResult) -> RunResult:
+        self.effort = replace(self.effort, scenes=scenes_played(first) if first.plan.walk else 0)
+        return super()._counted(first)
+
+    def _proof_of_limit(self, test: Test) -> RunResult | None:
+        """A run without faults that fails as the walk did, if one with the usual sizes passes."""
+        failure, calm = failure_of(self.result), _without_faults(test)
+        proof = self._investigation.control(calm)
+        if failure is None or not any(map(failure.is_related, failures_of(proof))):
+            return None
+        usual = self._investigation.rerun(with_usual(calm, dict(self.effort.sizes)))
+        return proof if usual.grade == "valid" else None
+
+    def _give_up(self, name: str, test: Test, sentence: str, shown: str) -> Test:
+        """The test with the usual value of a size."""
+        chosen = dict(self.effort.sizes)
+        names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
+        usual = with_usual(test, names)
+        self.effort = replace(self.effort, sizes=tuple(each for each in chosen.items() if each[0] not in names))
+        self._avoid(name)
+        self._ignore(
+            f"{truncate_text(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
+            f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {shown}"
+        )
+        return usual
+
+    def _replace(self, walk: RunResult) -> None:
+        drawn = replace(with_usual(walk.test, dict(self.effort.sizes)), plan=None)
+        is_larger = drawn.servers != walk.test.servers
+        self._avoid("servers" if is_larger else "walk")
+        dropped = f"runs with {walk.test.servers} servers" if is_larger else "quorum churn"
+        self._notes.append(
+            f"a run with quorum churn was inconclusive ({truncate_text(walk.record.sentence, QUOTED)}), so the search "
+            f"continues without {dropped}. Reproduce: {self._shown(walk)}"
+        )
+        self.effort = SearchCost("drawn")
+        self._hold(self._counted(self._run(drawn)))
+
+    def _advice(self, result: RunResult) -> tuple[str, ...]:
+        test = result.test
+        if not result.found_by or "servers" not in dict(self.effort.sizes):
+            return ()
+        usual = with_usual(test, ["servers"]).servers
+        return (
+            f"the search chose {test.servers} servers; if the system needs exactly {usual}, pass --servers {usual}",
+        )
+
+
+def _without_faults(test: Test) -> Test:
+    return replace(test, plan=None, faults="none", operations=search_tuning.CONTROL_OF_SIZES)
+
+
+def has_tested_little(result: RunResult) -> bool:
+    """A system that does not serve after the walk is no such case: that grade stands."""
+    healed_at = result.record.healed_at
+    if result.grade not in ("vacuous", "inert") or healed_at is None:
+        return False
+    late = [each for each in result.history.operations if each.invoked >= healed_at]
+    return {each.f for each in late} == {each.f for each in late if each.outcome == "ok" or not each.error}

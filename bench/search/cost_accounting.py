@@ -1,0 +1,87 @@
+"""Counts the work of each search strategy, and picks the one that is furthest behind its share."""
+
+from collections import Counter
+from collections.abc import Collection, Sequence
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.family import KILLS
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import RunKind
+from splitbrain.support.units import SECOND
+
+from ..run import RunResult
+from .coverage_table import CoverageTable
+
+
+def work_of(result: RunResult) -> int:
+    """The cost of a run, counted in operations."""
+    record, servers = result.record, result.test.servers
+    starts = servers + sum(len(each.targets) for each in record.effects if each.family in KILLS)
+    server_seconds = servers * (record.ended_at - record.started_at) // SECOND
+    return len(result.history) + search_tuning.WORK_OF_START * starts + search_tuning.WORK_OF_SECOND * server_seconds
+
+
+class Ledger:
+    """The work that each kind has had. A run that promises little counts as several."""
+
+    def __init__(
+        self, kinds: Sequence[RunKind], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
+    ) -> None:
+        self.stalls = stalls
+        self.runs: Counter[RunKind] = Counter()
+        self.avoided: set[str] = set()
+        """The kinds and the sizes that do not suit the system."""
+        self.failures_of_walks: set[str] = set()
+        self.kinds, self._tried = kinds, {*tried}
+        self._weight_of_aimed = search_tuning.AIMED_IN_APPLICATIONS if is_application else 1
+        self._work: Counter[RunKind] = Counter()
+        self._last_work: dict[RunKind, int] = {}
+        self.has_sites = self._is_exhausted = False
+
+    def add(self, kind: RunKind, work: int, sites: RunCoverage) -> None:
+        work = work or self._expected(kind)
+        self.runs[kind] += 1
+        self.avoided.update(sites.avoided)
+        self._last_work[kind] = work
+        self.has_sites |= sites.has_sites
+        if kind == "aimed":
+            self._is_exhausted = self._has_run_out(sites)
+        self._work[kind] += work * (search_tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1)
+        self._tried.update(sites.tried)
+        self.add_stalls(sites)
+        if kind == "walk" and sites.unplaced:
+            self.failures_of_walks.add(sites.unplaced)
+        if self.runs["aimed"] and not self.has_sites and self.runs.total() >= search_tuning.WITHOUT_SITES:
+            self.avoided.add("aimed")
+
+    def add_stalls(self, sites: RunCoverage) -> None:
+        if sites.stalled:
+            self.stalls.add(sites)
+
+    def least_served(self, begun: dict[RunKind, int]) -> RunKind:
+        """The kind that is furthest behind its share, if the runs that have begun cost as much as those before them."""
+
+        def work(kind: RunKind) -> float:
+            so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
+            weight = self._weight_of_aimed if kind in ("aimed", "stall") else 1
+            head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
+            return head_start + weight * so_far / search_tuning.SHARES[kind]
+
+        kinds: list[RunKind] = [kind for kind in self.kinds if kind not in self.avoided]
+        takes_turns = (
+            kinds[:2] == ["aimed", "drawn"]
+            and "walk" not in kinds
+            and self._weight_of_aimed == 1
+            and not self._is_exhausted
+        )
+        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny drawn runs would use up the user's --seeds.
+            return "aimed"
+        return min(kinds, key=work) if kinds else "drawn"
+
+    def _has_run_out(self, sites: RunCoverage) -> bool:
+        """Whether an aimed run leaves little to try. The first run lacks some moves, and a site may be out of reach."""
+        is_early = self.runs["aimed"] <= (search_tuning.FOR_UNTRIED_SITES if sites.untried else 1)
+        return not is_early and len({*sites.tried} - self._tried) < (1 if sites.untried else search_tuning.FEW)
+
+    def _expected(self, kind: RunKind) -> int:
+        return self._last_work.get(kind) or max(self._last_work.values(), default=1)

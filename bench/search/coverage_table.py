@@ -1,0 +1,98 @@
+"""The table of the sites that the runs of a system have seen and tried. It is kept in `runs/sites.json`."""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from math import inf
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.nemesis.injection.point_kinds import kind_of
+from splitbrain.nemesis.injection.suspension_points import STALL
+from splitbrain.nemesis.search_tuning import MAY_REST, RESTING_RUNS
+from splitbrain.reports.formatting.text import pluralize, variant
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.support import output_file
+
+from ..definition.test import Test
+from ..storage.file_names import SITES
+from ..storage.run_directory import wrap_os_errors
+
+FORMAT: Final = 1
+
+
+@dataclass
+class CoverageTable:
+    """`tried` counts the faults at each site. `failing` are the sites to which this search has traced a failure."""
+
+    tried: Counter[str] = field(default_factory=Counter)
+    failing: set[str] = field(default_factory=set)
+    unplaced: set[str] = field(default_factory=set)
+    """The keys of the failures that it could not trace to a site."""
+    rests: dict[str, float] = field(default_factory=dict)
+    """For a risky move or a family of faults, the number of runs after which the search may use it again."""
+    runs: int = 0
+
+    @property
+    def avoided(self) -> set[str]:
+        """The risky moves and the families of faults that the next run does without."""
+        return {name for name, until in self.rests.items() if self.runs < until}
+
+    def take_stall_points(self) -> "CoverageTable":
+        """Move the stall points to a table of their own."""
+        points = [site for site in self.tried if kind_of(site) == STALL]
+        return CoverageTable(Counter({site: self.tried.pop(site) for site in points}))
+
+    def add(self, run: RunCoverage) -> None:
+        self.runs += 1
+        self.tried.update(run.tried + run.stalled)
+        self.failing.update(run.blamed[-1:])
+        self.unplaced.update(filter(None, [run.unplaced]))
+        if run.masked_by in MAY_REST:
+            self.rests[run.masked_by] = self.runs + RESTING_RUNS
+        self.rests |= dict.fromkeys(run.avoided, inf)
+
+
+class _Stored(msgspec.Struct):
+    format: int = FORMAT
+    tried: dict[str, dict[str, int]] = {}
+    """For each system, the number of faults at each site."""
+
+
+def key_of(test: Test) -> str:
+    """Tests with the same key share a table. Another version of a program does too, so its new sites come first."""
+    return ", ".join(
+        filter(None, (test.system, test.workload, pluralize(test.servers, "server"), variant(test.bug, test.options)))
+    )
+
+
+def read_table(runs: Path, key: str) -> CoverageTable:
+    """Raises RunDirectoryError if the file is there, and cannot be read."""
+    return CoverageTable(Counter(_read(runs / SITES).tried.get(key, {})))
+
+
+def write_tables(runs: Path, tables: Mapping[str, CoverageTable]) -> None:
+    """Failing sites are stored as not tried, so that the next search begins with them. Raises RunDirectoryError."""
+    path = runs / SITES
+    stored = _read(path)
+    for key, table in tables.items():
+        stored.tried[key] = {site: tries for site, tries in table.tried.items() if site not in table.failing}
+    with wrap_os_errors(path):
+        runs.mkdir(parents=True, exist_ok=True)
+        output_file.write(path, [msgspec.json.format(msgspec.json.encode(stored, order="deterministic")), b"\n"])
+
+
+def _read(path: Path) -> _Stored:
+    advice = "delete the file to restart the search"
+    try:
+        stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
+    except FileNotFoundError:
+        return _Stored()
+    except (OSError, msgspec.DecodeError) as error:
+        raise RunDirectoryError(f"{path}: invalid crash-point table: {error}: {advice}") from None
+    if stored.format > FORMAT:
+        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade, or {advice}")
+    return stored

@@ -1,0 +1,89 @@
+"""Gives a test the plan of an aimed run, from what earlier runs have tried."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.injection.point_kinds import FILE, KINDS
+from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
+from splitbrain.nemesis.search_tuning import LARGE_RUNS, LATER, MAY_REST, MOST, ORDER, SMALL_RUNS
+from splitbrain.nemesis.selection import allowed, is_swarm, parse
+from splitbrain.systems import large_values
+from splitbrain.systems.random_streams import stream
+
+from ...definition import catalogue
+from ...definition.test import Test
+from ...runner.preparation import deploy, resolve
+from ...runtimes.registry import runtime_kind_for
+from ..coverage_table import CoverageTable
+from ..risky_settings import LARGE_VALUES
+
+NEEDS: Final[dict[Move, tuple[str, ...]]] = {
+    "depose": ("partition",),
+    "idle": ("idle",),
+    "restart": ("kill",),
+    "lag": ("kill",),
+    "blackout": ("power",),
+    "depend": ("partition", "kill"),
+}
+"""The families of faults that each move uses."""
+
+
+def leaves_faults_open(test: Test) -> bool:
+    """Whether the test is simulated, and leaves its faults to the search."""
+    is_chosen = test.plan or test.schedule or test.requests or test.trace or test.upgrade or test.beyond_tolerance
+    if is_chosen or not test.rules.has_aimed_runs or not runtime_kind_for(test).repeatable:
+        return False
+    return not resolve(test)[1].script
+
+
+def is_traced(test: Test) -> bool:
+    """Whether the test runs external programs in the simulator, as opposed to nodes or services."""
+    return resolve(test)[0].fault_model.traced
+
+
+def may_choose_faults(test: Test) -> bool:
+    """Whether the test runs programs in the simulator, and leaves its faults to the search."""
+    return leaves_faults_open(test) and is_traced(test)
+
+
+def first_aim(test: Test) -> Aim | None:
+    """The aim of a test about which nothing is known yet. None if its faults are chosen, or cannot be aimed."""
+    if not may_choose_faults(test):
+        return None
+    system, workload = resolve(test)
+    model = system.fault_model.among(deploy(system, test).groups)
+    names = {*parse(test.faults, model)}
+    if is_swarm(test.faults):
+        names |= {"power", "kill"}.intersection(allowed(model))
+        names |= {"idle"} if not catalogue.is_users(test.workload) and not workload.expires else set()
+    kill: Family | None = "kill" if "kill" in names else None
+    power: Family | None = "power" if "power" in names else None
+    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
+        power, names = kill, names - {"power"}
+    moves = tuple(move for move in ORDER if names.issuperset(NEEDS.get(move, ())))
+    has_sizes = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
+    may_enlarge = has_sizes and large_values.OPTION not in dict(test.options)
+    kinds = tuple(name for name, kind in KINDS.items() if name != FILE and kind.namer and kind.family in names)
+    return Aim(moves, kill, power, MOST, enlarges_values=may_enlarge, kinds=kinds) if kill or power or kinds else None
+
+
+def aimed(test: Test, first: Aim, table: CoverageTable) -> Test:
+    """The test with an aim at the sites that the table lacks. After the first run, the moves are shuffled."""
+    left_out = table.avoided - {*(() if first.at_changes else MAY_REST)}  # Without kills, nothing would be left.
+    moves = [move for move in first.moves if left_out.isdisjoint(NEEDS.get(move, ()))]
+    if table.runs:
+        stream(test.seed, "nemesis", "moves").shuffle(moves)
+        if table.runs == 1:  # A run may use up its faults before its last moves, and only this finds a missing sync.
+            moves.sort(key=lambda move: move != "blackout")
+    else:
+        moves = [move for move in moves if move not in LATER]
+    may_enlarge = first.enlarges_values and LARGE_VALUES.name not in left_out and table.runs >= SMALL_RUNS
+    enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < LARGE_RUNS
+    tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
+    aim = replace(first, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
+    if aim.at_syncs in left_out:
+        aim = replace(aim, at_syncs=None)
+    options = (*test.options, (large_values.OPTION, "large")) if enlarges else test.options
+    return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))

@@ -1,0 +1,89 @@
+"""One aimed run with its repeats: run it, hold its failure, weigh the risky moves, blame a place, and keep the run."""
+
+from collections.abc import Collection
+from dataclasses import replace as changed
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.model.failure import failure_of
+
+from ...definition.test import Test
+from ...run import RunResult
+from ...runner.replay_command import command
+from ..risky_settings import LARGE_VALUES, RISKS, SKIPPED_TIME, Risk, aim_of, weigh
+from ..search_run import QUOTED, SearchRun
+from .localization import blame, family_of_last_move
+
+
+class AimedRun(SearchRun):
+    """Its `sites` also tell the search of the place of a failure, and of the risky moves to avoid."""
+
+    def judge(self, test: Test) -> None:
+        result = self._counted(self._first(test))
+        for crash in [each for each in result.record.crashes if each.excuse == "idle"][:1]:
+            self._excuse(SKIPPED_TIME, crash.sentence, self._shown(result))  # No other fault had begun.
+        doubted: RunResult | None = None
+        for risk in RISKS:
+            if not (result.found_by and risk.came_before_failure(result)):
+                continue
+            self._hold_until_control(result)
+            weighed = weigh(result, risk, self._investigation.control)
+            if weighed.outcome == "failure":
+                self._investigation.record(weighed.careful)
+            elif weighed.outcome == "excused":
+                self._excuse(risk, result.record.sentence, self._shown(weighed.shown_by))
+            elif weighed.outcome == "unknown":
+                doubted = self._doubted(risk, result, weighed.shown_by)
+            result = weighed.shown_by if weighed.outcome == "failure" else weighed.careful
+        if doubted is not None and result.found_by:
+            self._notes.append(f"{doubted.record.sentence}: {doubted.record.command}")
+        self._hold(result if doubted is None or result.found_by else doubted)
+
+    def find_place(self, unplaced: Collection[str]) -> None:
+        failure = failure_of(self.result)
+        if failure is None:
+            return
+        if failure.key not in unplaced:
+            with self._blaming():
+                self._hold(blame(self._investigation, self._hold))
+        aim = aim_of(self.result.test)
+        self.sites = replace(
+            self.sites,
+            blamed=aim.blamed,
+            needs_earlier_faults=bool(aim.blamed) and not aim.only,
+            unplaced="" if aim.only else failure.key,
+            masked_by="" if aim.blamed else family_of_last_move(self.result),
+        )
+
+    def _first(self, test: Test) -> RunResult:
+        """The run of the test; with small values if the system does not work with large ones."""
+        if not aim_of(test).enlarges_values:
+            return self._run(test)
+        try:
+            result = self._run(test)
+        except (ContractError, UsageError) as error:  # Both come before any fault.
+            self._excuse(LARGE_VALUES, str(error), command(replace(test, plan=None, faults="none")))
+        else:
+            if result.found_by or result.grade in ("valid", "interrupted"):
+                return result
+            self._avoid(LARGE_VALUES.name)
+            self._notes.append("a run with large values was inconclusive, so the search continues with small values")
+        return self._run(LARGE_VALUES.without(test))
+
+    def _excuse(self, risk: Risk, sentence: str, shown: str) -> None:
+        self._avoid(risk.name)
+        self._ignore(
+            f"{truncate_text(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
+            f"The search continues without {risk.words}. Reproduce: {shown}"
+        )
+
+    def _doubted(self, risk: Risk, result: RunResult, shown_by: RunResult) -> RunResult:
+        self._avoid(risk.name)
+        failure = truncate_text(result.record.sentence, QUOTED)
+        sentence = f"the run fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
+        record = replace(
+            result.record, grade="unknown", sentence=sentence, command=self._shown(shown_by), doubts=("risky-move",)
+        )
+        return changed(result, record=record)

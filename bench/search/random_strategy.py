@@ -1,0 +1,38 @@
+"""Random faults: the seed determines the fault schedule (nemesis/planning/planner.py)."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.reports.metrics.search_cost import SearchCost
+
+from ..definition.test import Test
+from . import sizes
+from .search_strategy import PlannedRun, SearchState, SearchStrategy
+from .suspension.planning import with_riding_stalls
+
+
+class RandomFaults(SearchStrategy):
+    def applies(self, test: Test) -> bool:
+        return True
+
+    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
+        chosen = sizes.of_drawn_run(test, state.earlier, state.fixed)
+        test = replace(test, **chosen)
+        if _adds_stalls(test, state):
+            test = with_riding_stalls(test)
+        return PlannedRun(test, SearchCost("drawn", tuple(chosen.items())), tuple(sorted(state.ledger.stalls.unplaced)))
+
+    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        return test
+
+
+def _adds_stalls(test: Test, state: SearchState) -> bool:
+    """Always if the user asks for stalls. Otherwise in every second run, once thread suspension has worked."""
+    ledger = state.ledger
+    if "stall" in ledger.kinds and "stall" in test.faults:
+        return True
+    has_worked = ledger.stalls.runs > 0 and "stall" not in ledger.avoided
+    return has_worked and state.earlier >= search_tuning.PLAIN_RUNS and state.earlier % 2 == 0

@@ -1,0 +1,127 @@
+"""Shares the work of a search among its strategies. A search asks for the `next_test`, and lets it `learn`.
+
+The next run is of the kind that is furthest behind its share. Work is counted and not timed, and each run learns from
+a fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
+
+Runs with certain fixed numbers are independent: they have random faults whatever the earlier results are. Idle workers
+start them ahead of their turn, which changes the order of the runs but not their plans.
+"""
+
+from collections.abc import Collection, Sequence
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import RunKind, SearchCost
+
+from ..definition.test import Test
+from . import sizes
+from .churn.planning import is_store
+from .cost_accounting import Ledger
+from .coverage_table import CoverageTable
+from .crash_points.planning import is_traced
+from .search_strategy import PlannedRun, SearchState
+from .strategies import STRATEGIES
+
+
+def kinds_of(test: Test) -> tuple[RunKind, ...]:
+    """The kinds of runs that apply to a test, in the order in which a search begins with them."""
+    return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test))
+
+
+class Scheduler:
+    """The runs of one test, numbered from 0. `fixed` names fields that the user has given, perhaps as their defaults.
+
+    `table` has the sites that earlier searches have tried, and gets those of this one.
+    """
+
+    def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
+        self._table = table
+        self._fixed = {*fixed, *sizes.given(test)}
+        self._ledger = Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
+        self._has_independent_runs = "drawn" in kinds
+        self._is_traced = is_traced(test)
+        self._kinds: list[RunKind] = []
+        """The kind of each run so far."""
+        self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
+        self._ended: dict[int, tuple[int, RunCoverage]] = {}
+
+    def is_ready(self, number: int) -> bool:
+        """Whether the runs have ended from which this one learns."""
+        if self._is_independent(number):
+            return True
+        if not all(each in self._ended for each in range(self._ledger.runs.total(), _known_to(number))):
+            return False
+        if self._is_aimed_run_waiting():  # No later kind may be decided before that run is planned.
+            return False
+        return self._kind_of(number) != "aimed" or not self._is_aimed_run_waiting()
+
+    def next_test(self, number: int, test: Test) -> PlannedRun:
+        """Plan a run, from the test with its seed. Runs must be ready, and in order unless they are independent."""
+        if self._is_independent(number):
+            return PlannedRun(test, SearchCost("drawn"))
+        kind = self._kind_of(number)
+        if kind == "aimed":
+            self._add_to_table(self._teachers())
+        state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
+        return STRATEGIES[kind].next_turn(test, state)
+
+    def learn(self, number: int, work: int, sites: RunCoverage) -> None:
+        """A run has ended, now or in an earlier sitting of its campaign."""
+        self._ended[number] = work, replace(sites, seen=(), operations=(), interrupted=())
+
+    def final_table(self, last: float) -> CoverageTable:
+        """The table with all runs up to the number `last`. No run may follow."""
+        ended = [number for number in self._ended if number <= last and not self._is_independent(number)]
+        self._kind_of(max(ended, default=0))
+        self._add_to_table([each for each in self._runs.get("aimed", [])[self._table.runs :] if each <= last])
+        stalls = self._ledger.stalls
+        for number in (each for each in ended if each >= self._ledger.runs.total()):
+            self._ledger.add_stalls(self._outcome(number)[1])
+        self._table.tried.update(stalls.tried)
+        self._table.failing.update(stalls.failing)
+        return self._table
+
+    def _kind_of(self, number: int) -> RunKind:
+        """A resumed campaign decides the kinds of its earlier runs again, and comes to the same ones."""
+        if self._is_independent(number):
+            return "drawn"
+        ledger = self._ledger
+        for undecided in range(len(self._kinds), number + 1):
+            for known in range(ledger.runs.total(), _known_to(undecided)):
+                ledger.add(self._kinds[known], *self._outcome(known))
+            begun = {kind: len(runs) for kind, runs in self._runs.items()}
+            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.least_served(begun))
+            self._runs[self._kinds[-1]].append(undecided)
+        return self._kinds[number]
+
+    def _is_independent(self, number: int) -> bool:
+        if not self._has_independent_runs:
+            return False
+        if self._is_traced:
+            offset = number - search_tuning.FIRST_INDEPENDENT
+            return offset >= 0 and offset % search_tuning.INDEPENDENT_EVERY == 0
+        offset = number - search_tuning.RANDOM_RUNS_FIRST
+        return offset < 0 or offset % search_tuning.NODE_WALK_EVERY > 0
+
+    def _is_aimed_run_waiting(self) -> bool:
+        return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())
+
+    def _teachers(self) -> list[int]:
+        """The aimed runs that the table still needs for the latest one. The first runs wait for all before them."""
+        earlier = len(self._runs["aimed"]) - 1
+        return self._runs["aimed"][self._table.runs : earlier - earlier // search_tuning.OVERLAP]
+
+    def _add_to_table(self, numbers: Sequence[int]) -> None:
+        for number in numbers:
+            _, sites = self._outcome(number)
+            self._table.add(sites)
+
+    def _outcome(self, number: int) -> tuple[int, RunCoverage]:
+        return self._ended.get(number, (0, RunCoverage()))
+
+
+def _known_to(number: int) -> int:
+    """The number of runs whose work decides the kind of this run. The others may still be running."""
+    return number - max(search_tuning.LEAST_OVERLAP, number // search_tuning.OVERLAP)

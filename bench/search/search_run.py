@@ -1,0 +1,134 @@
+"""The base of aimed runs, walks and stall runs. It holds a failure during its repeats, and keeps the best run."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from dataclasses import replace as changed
+from pathlib import Path
+from shutil import rmtree
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.metrics.search_cost import SearchCost
+from splitbrain.reports.model.failure import IGNORED_PREFIX, UNWEIGHED
+
+from ..definition.test import Test, run_id
+from ..investigation import Investigation, NotSaved
+from ..run import RunResult, store
+from ..storage.run_directory import run_path
+from ..time_budget import OutOfTime
+from .cost_accounting import work_of
+from .risky_settings import Run
+from .run_coverage import sites_of
+
+PROOFS: Final = "excused"
+"""The folder in `runs/` for the runs that prove an excuse, or show a failure that is in doubt."""
+LOCALIZATION_SECONDS: Final = 60.0
+"""The CPU time for all repeats that look for the place of one failure."""
+QUOTED: Final = 200
+"""So many characters of a failure's sentence stand in its excuse."""
+
+
+class SearchRun(ABC):
+    """`result` and `sites` are always the best that is known, so an interrupt or an error in a step loses nothing.
+
+    `run` makes the first run, and the `investigation` all reruns of a failure.
+    A failure is stored in `folder`, if there is one, and `tell` gets it before any repeat.
+    """
+
+    effort = SearchCost("aimed")
+    """The caller sets the effort that the search has planned."""
+
+    def __init__(
+        self, run: Run, investigation: Investigation, tell: Callable[[RunResult], None], folder: Path | None = None
+    ) -> None:
+        self.sites = RunCoverage()
+        self._run = run
+        self._investigation = investigation
+        self._tell = tell
+        self._folder = folder
+        self._stored: Path | None = None
+        self._notes: list[str] = []
+        self._ignored: list[str] = []
+
+    @property
+    def result(self) -> RunResult:
+        return self._investigation.subject
+
+    @abstractmethod
+    def judge(self, test: Test) -> None:
+        """Run the test, and decide its grade. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
+
+    @abstractmethod
+    def find_place(self, unplaced: Collection[str]) -> None:
+        """Blame a part of the run for its failure, unless the failure's key is among these."""
+
+    def keep(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
+        """Repeat a run that did not pass in a directory, for its logs and its story. It replaces the stored run."""
+        if self._folder is None or self._stored is None or self.result.grade == "interrupted":
+            return
+        if self.result.was_stopped:
+            raise KeyboardInterrupt
+        where = self._folder / run_id(self.result.test)
+        saved = self._investigation.save(self.result, lambda: run_in(self.result, where))
+        if not isinstance(saved, NotSaved):
+            self._take(saved)
+        elif saved.interrupted:
+            raise KeyboardInterrupt
+        else:
+            self._hold(self.result, f"logs and trace were not saved: {saved.reason}")
+
+    def _counted(self, first: RunResult) -> RunResult:
+        """The search learns from the first run, whichever repeat becomes the result."""
+        self.sites = replace(sites_of(first) or RunCoverage(), avoided=self.sites.avoided)
+        self.effort = replace(self.effort, work=work_of(first))
+        return first
+
+    @contextmanager
+    def _blaming(self) -> Iterator[None]:
+        """A block of repeats that ends when its time is over. The result is then the run that was held last."""
+        try:
+            with self._investigation.localizing(LOCALIZATION_SECONDS):
+                yield
+        except OutOfTime:
+            limit = f"failure localization reached its limit of {LOCALIZATION_SECONDS:g} CPU seconds"
+            self._hold(self.result, f"{limit}: use `splitbrain shrink` to continue")
+
+    def _hold(self, result: RunResult, *warnings: str) -> None:
+        """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""
+        all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
+        ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
+        result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
+        if self._folder is not None and result.grade != "valid" and "risky-move" not in result.record.doubts:
+            self._tell(result)
+            result = store(result, self._folder / f"{run_id(result.test)}-first")
+        self._take(result)
+
+    def _hold_until_control(self, result: RunResult) -> None:
+        """Hold a failure that a choice of the search may still explain."""
+        self._hold(changed(result, record=replace(result.record, doubts=("control-pending",))), UNWEIGHED)
+
+    def _ignore(self, explanation: str) -> None:
+        """Tell the user why a failure does not count."""
+        self._notes.append(IGNORED_PREFIX + explanation)
+        self._ignored.append(IGNORED_PREFIX + explanation)
+
+    def _take(self, result: RunResult) -> None:
+        if self._stored is not None and result.unwritten:
+            return  # The disk is full, so the stored run stays the result.
+        replaced, self._stored = self._stored, result.directory
+        self._investigation.subject = result
+        self._tell(result)
+        if replaced is not None:
+            rmtree(replaced, ignore_errors=True)
+
+    def _avoid(self, name: str) -> None:
+        self.sites = replace(self.sites, avoided=(*self.sites.avoided, name))
+
+    def _shown(self, result: RunResult) -> str:
+        """The command that shows a run."""
+        if self._folder is not None:
+            result = store(result, run_path(self._folder.parent, PROOFS, result.test))
+        return result.record.command

@@ -1,0 +1,53 @@
+"""The interface between a search and its strategies. strategies.py has their table."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from splitbrain.reports.metrics.search_cost import SearchCost
+
+from ..definition.test import Test
+from .cost_accounting import Ledger
+from .coverage_table import CoverageTable
+from .search_run import SearchRun
+
+
+@dataclass(frozen=True)
+class SearchState:
+    """The knowledge from which a strategy plans its next run."""
+
+    earlier: int
+    """The number of earlier runs of this strategy."""
+    fixed: Collection[str]
+    """The sizes of the test that must not change."""
+    ledger: Ledger
+    crash_points: CoverageTable
+
+
+@dataclass(frozen=True)
+class PlannedRun:
+    """A planned run. Failures with the `unplaced` keys are not localized, because an earlier one was."""
+
+    test: Test
+    effort: SearchCost
+    unplaced: tuple[str, ...] = ()
+
+
+class SearchStrategy(ABC):
+    search_run: type[SearchRun] | None = None
+    """Runs a plan of this strategy, with the reruns that confirm and localize a failure. None if there are none."""
+    has_risky_moves = False
+    """Whether the plan itself can break a correct system. Then a regression test needs `search_run` too."""
+
+    @abstractmethod
+    def applies(self, test: Test) -> bool:
+        """Whether the system and the user's options allow this strategy."""
+
+    @abstractmethod
+    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
+        """Plan a run from the test with its seed."""
+
+    @abstractmethod
+    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        """The test with a fresh plan like a stored one, which may no longer fit the system's code."""

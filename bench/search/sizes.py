@@ -1,0 +1,85 @@
+"""The operations, keys, servers and clients that a search chooses for a run, unless the user has given them."""
+
+from collections import Counter
+from collections.abc import Collection
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis import search_tuning
+
+from ..definition.defaults import defaults_of
+from ..definition.test import Test
+from ..runner.preparation import deploy, resolve
+
+SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
+
+
+def given(test: Test) -> list[str]:
+    """The sizes that are not the defaults of the test's system, or that the user has pinned."""
+    usual = with_usual(test, SIZES)
+    pinned = ["operations"] if test.pins_operations else []
+    return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(usual, name)]
+
+
+def with_usual(test: Test, names: Collection[str]) -> Test:
+    """The test with the defaults of its system for these sizes."""
+    defaults = defaults_of(test.system, test.workload, test.world, test.options)
+    return replace(test, **{name: defaults.get(name) for name in names})
+
+
+def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    """The first drawn runs of programs are short. An application's are not, because it needs long faults."""
+    system, workload = resolve(test)
+    operations = search_tuning.FIRST_OPERATIONS * (earlier + 1)
+    is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
+    is_shorter = operations * workload.pace(test) < workload.lasts(test)
+    return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
+
+
+def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    """A walk has many keys, unless the system has only one. Some later walks have more servers."""
+    if not resolve(test)[0].fault_model.traced:
+        return _of_node_walk(test, earlier, fixed)
+    sizes = {"keys": search_tuning.KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.KEYS else {}
+    is_due = (
+        earlier >= search_tuning.SMALL_WALKS and (earlier - search_tuning.SMALL_WALKS) % search_tuning.LARGER_WALKS == 0
+    )
+    if not is_due or "servers" in fixed or not _can_grow(test):
+        return sizes
+    sizes["servers"] = search_tuning.MORE_SERVERS
+    if "clients" not in fixed:
+        sizes["clients"] = max(test.clients, 2 * search_tuning.MORE_SERVERS)
+    if sizes.get("clients", test.clients) < search_tuning.MORE_SERVERS:  # Each server needs a client.
+        del sizes["servers"]
+    return sizes
+
+
+def _of_node_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    sizes = {}
+    if "keys" not in fixed and 1 < test.keys < search_tuning.NODE_KEYS:
+        sizes["keys"] = search_tuning.NODE_KEYS
+    if "clients" not in fixed and test.clients < search_tuning.NODE_CLIENTS:
+        sizes["clients"] = search_tuning.NODE_CLIENTS
+    servers = search_tuning.NODE_SERVERS[earlier % len(search_tuning.NODE_SERVERS)]
+    has_clients = servers <= sizes.get("clients", test.clients)
+    if "servers" not in fixed and servers != test.servers and has_clients and _can_resize(test, servers):
+        sizes["servers"] = servers
+    return sizes
+
+
+def _can_resize(test: Test, servers: int) -> bool:
+    """Whether the system accepts this number of servers, and builds a group of that size."""
+    try:
+        resized = replace(test, servers=servers)
+        groups = deploy(resolve(resized)[0], resized).groups
+    except (ContractError, UsageError):
+        return False
+    return servers in Counter(groups.values()).values()
+
+
+def _can_grow(test: Test) -> bool:
+    """A group may have a fixed size."""
+    larger = deploy(resolve(test)[0], replace(test, servers=search_tuning.MORE_SERVERS))
+    return test.servers < search_tuning.MORE_SERVERS == len(larger.servers)

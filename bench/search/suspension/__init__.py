@@ -1,0 +1,1 @@
+"""Suspends a server's threads to expose races. Start at strategy.py."""

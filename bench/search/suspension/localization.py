@@ -1,0 +1,244 @@
+"""Finds the stall point that a failure needs, by repeats of its run.
+
+no stall            If the other faults alone fail, the failure has no stall point.
+a suspect alone     Threads stand only at one point, and at most of its visits. If that fails, the point is the place.
+the first n stalls  The first suspects are the stalls around the failure. The smallest n that fails names the next.
+several suspects    A race may need two threads to stand. If the likeliest points fail together, they are thinned out.
+other points        A thread that stands with a lock lines up others, and these then race elsewhere. So if no operation
+                    has overtaken the stall, or no suspect fails, further runs look for a stall that is overtaken.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace as changed
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection.suspension_points import NEVER, STALL
+from splitbrain.reports.metrics.suspension import kills_during
+from splitbrain.reports.model.failure import Failure, failure_of
+
+from ...definition.test import Test
+from ...investigation import Investigation
+from ...run import RunResult
+from ...runner.replay_command import command
+from ...runner.run_record import with_place
+from .planning import with_stalls
+
+NOT_OVERTAKEN: Final = (
+    "no operation in the counterexample ran entirely while the thread was suspended. If that thread held a lock, "
+    "the race may be between the threads that waited for it"
+)
+
+
+def blame_stalls(investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
+    """Give `tell` each simpler run that fails as the subject did. The last has the place, if the failure has one."""
+    result = investigation.subject
+    if not _stalls(result):
+        return
+    blame = _Blame(result, investigation, tell)
+    is_placed = blame.fails_at_one(_suspects(result), search_tuning.FIRST_SUSPECTS)  # This makes the control cheaper.
+    if blame.fails(_without_stalls(blame.result)):
+        return
+    if not is_placed:
+        blame.drop_later_stalls()
+        suspects = list(_last_stalls(blame.result))
+        is_placed = blame.fails_at_one(suspects, search_tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)
+    if is_placed:
+        blame.drop_needless_kills()
+        blame.drop_later_stalls()
+        if _is_in_window(blame.result):
+            tell(_blaming(blame.result))
+            return
+        tell(_blaming(blame.result, NOT_OVERTAKEN))
+    racing = _behind_lock(result, _sites(_stalls(blame.result)) if is_placed else [], investigation)
+    if racing is not None:
+        tell(_blaming(racing))
+
+
+class _Blame:
+    def __init__(self, result: RunResult, investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
+        self.result = result
+        self._investigation, self._tell = investigation, tell
+        self._cleared: set[str] = set()
+
+    def fails(self, test: Test) -> bool:
+        """A failed run becomes the result."""
+        repeat = self._investigation.reproduces(test, in_race=True)
+        if repeat is None:
+            return False
+        self.result = repeat
+        self._tell(repeat)
+        return True
+
+    def fails_at_one(self, suspects: Iterable[Effect], most: int) -> bool:
+        """Whether stalls at one of the first sites of these suspects repeat the failure."""
+        for site in islice((each for each in _sites(suspects) if each not in self._cleared), most):
+            if self._fails_at([site]):
+                return True
+            self._cleared.add(site)
+        return False
+
+    def fails_at_several(self, suspects: Iterable[Effect]) -> bool:
+        sites = _sites(suspects)[: search_tuning.EXPLAINED_SITES]
+        if not self._fails_at(sites):
+            return False
+        for site in sites[::-1]:
+            fewer = [each for each in sites if each != site]
+            if (len(fewer) > 1 or not self._cleared.issuperset(fewer)) and self._fails_at(fewer):
+                sites = fewer
+        return True
+
+    def drop_needless_kills(self) -> None:
+        """Otherwise the place would name a kill for a race in memory."""
+        if any(any(kills_during(each, self.result.record.effects)) for each in _stalls(self.result)):
+            self.fails(with_stalls(self.result.test, endings=()))
+
+    def drop_later_stalls(self) -> None:
+        """Afterwards the run fails with its last stall, and not without it. All before that stall stays the same."""
+        stalls = _stalls(self.result)
+        passes, fails = 0, len(stalls)
+        guesses = [stalls.index(each) + more for each in _suspects(self.result)[:1] for more in (1, 0)]
+        while fails - passes > 1:
+            count = next((each for each in guesses if passes < each < fails), (passes + fails) // 2)
+            if self.fails(with_stalls(self.result.test, most=count)):
+                fails = count
+            else:
+                passes = count
+
+    def _fails_at(self, sites: list[str]) -> bool:
+        stalls = self.result.plan.stalls
+        assert stalls is not None
+        kills_often = stalls.endings and not stalls.after_checkpoints
+        most = search_tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _shows_late(self.result) else None
+        rules = {"only": tuple(sites), "most": most, "tried": (), "spared": (), "shortest": stalls.longest // 2}
+        return self.fails(with_stalls(self.result.test, **rules))
+
+
+def _behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
+    """A run that fails with stalls at one point in the window of the race."""
+    assert first.plan.stalls is not None
+    spared = {*first.plan.stalls.spared, *holders}
+    tried = first
+    for more in range(1, search_tuning.BEHIND_LOCKS + 1):
+        left_out = tuple(sorted(spared | _blocking_sites(tried)))
+        reseeded = replace(first.test, seed=first.test.seed + more)
+        tried = investigation.rerun(with_stalls(reseeded, spared=left_out, only=()))
+        if not investigation.is_reproduction(tried, in_race=True):
+            continue
+        blame = _Blame(tried, investigation, tell=lambda _: None)
+        overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
+        if blame.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
+            blame.drop_needless_kills()
+            blame.drop_later_stalls()
+            if _is_in_window(blame.result) and not blame.fails(_without_stalls(blame.result)):
+                return blame.result
+            spared.update(_sites(_stalls(blame.result)))
+    return None
+
+
+def _is_in_window(result: RunResult) -> bool:
+    """Whether the harm was done while the last thread stood, as far as the history can tell."""
+    last = _stalls(result)[-1]
+    is_killed = any(kills_during(last, result.record.effects))
+    return is_killed or _is_overtaken(last, _failed_operations(result))
+
+
+def _failed_operations(result: RunResult) -> Sequence[Operation]:
+    """The operations on the key of the failure; all if it has no key. Evidence alone may lack the racing one."""
+    failure = failure_of(result)
+    keys = [each.key for each in failure.operations] if failure else []
+    return [each for each in result.history.operations if not keys or each.key in keys]
+
+
+def _is_overtaken(stall: Effect, operations: Iterable[Operation]) -> bool:
+    """Whether one of these came and went while the thread stood."""
+    start, end = stall.started or 0, (stall.stopped or NEVER) - search_tuning.BEFORE_END
+    return any(start <= each.invoked and (each.completed or NEVER) <= end for each in operations)
+
+
+def _blocking_sites(result: RunResult) -> set[str]:
+    """The points at which no stall was overtaken. A lock may be held there, or by another thread that stood."""
+    stalls, operations = _stalls(result), result.history.operations
+    overtaken = {*_sites(each for each in stalls if _is_overtaken(each, operations))}
+    return {*_sites(stalls)} - overtaken
+
+
+def _without_stalls(result: RunResult) -> Test:
+    """The kills at the ends of stalls stay, at their times."""
+    plan = result.plan
+    begun = {each.unit: each.started or 0 for each in result.record.effects}
+    for fault in (each for each in result.timing.chosen[len(plan.faults) :] if each.family != STALL):
+        plan = plan.with_fault(replace(fault, at=begun[fault.unit]))
+    if not result.plan.faults and result.plan.stalls and result.plan.stalls.most:  # That run has ended early.
+        length = (result.record.healed_at or result.record.ended_at) - result.record.started_at
+        plan = replace(plan, outline=replace(plan.outline, time=length))
+    return replace(result.test, plan=replace(plan, stalls=None))
+
+
+def _suspects(result: RunResult) -> list[Effect]:
+    """The stalls that may have caused the failure, the likeliest first.
+
+    A race needs an operation that comes and goes while a thread stands, and that thread often serves another one.
+    """
+    failure = failure_of(result)
+    assert failure is not None
+    if _shows_late(result) and (killed := _killed_in_writes(result, failure)):
+        return killed
+    spans = [(each.invoked, each.completed or failure.time) for each in failure.operations]
+
+    def weight(stall: Effect) -> tuple[int, int]:
+        start, end = stall.started or 0, stall.stopped or failure.time
+        holds_one = any(first <= start and end - search_tuning.BEFORE_END <= last for first, last in spans)
+        is_overtaken = any(start <= first and last <= end for first, last in spans)
+        is_killed = holds_one and any(kills_during(stall, result.record.effects))
+        return holds_one + 2 * (is_overtaken or is_killed), end
+
+    return sorted((each for each in _stalls(result) if (each.started or 0) < failure.time), key=weight, reverse=True)
+
+
+def _killed_in_writes(result: RunResult, failure: Failure) -> list[Effect]:
+    """The stalls that began during the write of a missing value, and ended in a kill."""
+    findings = failure.source.details.get("findings") if isinstance(failure.source, Verdict) else None
+    values = [each.get("value") for each in findings if isinstance(each, dict)] if isinstance(findings, list) else []
+    operations = (each for each in result.history.operations if each.input in values or each in failure.operations)
+    spans = [(each.invoked, each.completed or each.invoked) for each in operations if each.input is not None]
+    killed = (each for each in _stalls(result) if any(kills_during(each, result.record.effects)))
+    late = search_tuning.BEHIND_WRITE
+    return [each for each in killed if any(first <= (each.started or 0) <= last + late for first, last in spans)]
+
+
+def _shows_late(result: RunResult) -> bool:
+    failure = failure_of(result)
+    return failure is not None and failure.time > (result.record.healed_at or failure.time)
+
+
+def _last_stalls(result: RunResult) -> Iterator[Effect]:
+    """The last stall is needed, but perhaps only because it shifts an operation into an earlier one."""
+    stalls = _stalls(result)
+    yield stalls[-1]
+    yield from _suspects(result)
+    yield from (each for each in reversed(stalls) if any(kills_during(each, result.record.effects)))
+    yield from reversed(stalls)
+
+
+def _blaming(result: RunResult, *warnings: str) -> RunResult:
+    """The result as a run with this blame in its plan would give it."""
+    test = with_stalls(result.test, is_blamed=True)
+    assert test.plan is not None
+    record = replace(with_place(result.record, len(test.plan.blamed)), command=command(test))
+    record = replace(record, warnings=(*record.warnings, *warnings))
+    return changed(result, test=test, plan=test.plan, record=record)
+
+
+def _sites(stalls: Iterable[Effect]) -> list[str]:
+    return list(dict.fromkeys(each.place.site for each in stalls if each.place))
+
+
+def _stalls(result: RunResult) -> list[Effect]:
+    return [each for each in result.record.effects if each.family == STALL]

@@ -1,0 +1,54 @@
+"""Gives a test the plan of a run with stalls, from what earlier runs have tried."""
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.injection.suspension_points import STALL
+from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.nemesis.planning.planner import stalls_for
+from splitbrain.nemesis.selection import is_swarm, parse
+
+from ...definition.test import Test
+from ...runner.preparation import deploy, plan_of, resolve
+from ..coverage_table import CoverageTable
+from ..crash_points.planning import first_aim, may_choose_faults
+
+
+def can_stall(test: Test) -> bool:
+    """Whether the test names stalls, or has default faults with pauses."""
+    if not (may_choose_faults(test) and test.rules.has_faithful_machine):
+        return False
+    system, _ = resolve(test)
+    names = parse(test.faults, system.fault_model.among(deploy(system, test).groups))
+    return STALL in names or (is_swarm(test.faults) and "pause" in names)
+
+
+def stalling(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test:
+    """The test with stalls as its only faults, apart from the kills at their ends."""
+    tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
+    stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
+    stalls = replace(stalls, endings=_endings(test), after_checkpoints=not ends_with_kills)
+    if ends_with_kills and stalls.endings:
+        stalls = replace(stalls, shortest=stalls.longest // 3)
+    return replace(test, plan=Plan((), Outline(test.time, backs_off=True), stalls=stalls))
+
+
+def with_riding_stalls(test: Test) -> Test:
+    """The test with its drawn faults, and so few stalls that they take no operations from these."""
+    plan = plan_of(test)
+    stalls = plan.stalls or replace(stalls_for(test.timeout), share=search_tuning.RIDING_SHARE)
+    return replace(test, plan=replace(plan, stalls=stalls))
+
+
+def with_stalls(test: Test, **changes: Any) -> Test:
+    assert test.plan is not None
+    assert test.plan.stalls is not None
+    return replace(test, plan=replace(test.plan, stalls=replace(test.plan.stalls, **changes)))
+
+
+def _endings(test: Test) -> tuple[Family, ...]:
+    aim = first_aim(test)
+    return () if aim is None else tuple(each for each in (aim.at_changes, aim.at_syncs) if each)

@@ -1,0 +1,47 @@
+"""One run with stalls, and its repeats. If the stalls leave nothing tested, drawn faults take their place."""
+
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.injection.suspension_points import STALL
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.model.failure import failure_of
+
+from ...definition.test import Test
+from ...run import RunResult
+from ...runner.preparation import plan_of
+from ..churn.run import has_tested_little
+from ..search_run import QUOTED, SearchRun
+from .localization import blame_stalls
+
+
+class StallRun(SearchRun):
+    def judge(self, test: Test) -> None:
+        result, drawn = self._counted(self._run(test)), replace(test, plan=None)
+        if not result.plan.faults and has_tested_little(result) and not plan_of(drawn).stalls:
+            self._give_up(result)
+            result = self._counted(self._run(drawn))
+        self._hold(result)
+
+    def find_place(self, unplaced: Collection[str]) -> None:
+        failure = failure_of(self.result)
+        if failure is None or not self.result.plan.stalls:
+            return
+        if failure.key not in unplaced:
+            self._investigation.record(self.result)  # The blame may end with another anomaly.
+            with self._blaming():
+                blame_stalls(self._investigation, self._hold)
+        blamed = self.result.plan.blamed
+        self.sites = replace(self.sites, blamed=blamed, unplaced="" if blamed else failure.key)
+
+    def _give_up(self, result: RunResult) -> None:
+        """Servers with one thread have no stalls, which needs no warning."""
+        self._avoid(STALL)
+        self.effort = replace(self.effort, kind="drawn")
+        if result.record.effects:
+            self._notes.append(
+                "a run with thread suspension was inconclusive "
+                f"({truncate_text(result.record.sentence, QUOTED)}), so the "
+                f"search continues without thread suspension. Reproduce: {self._shown(result)}"
+            )

@@ -1,0 +1,36 @@
+"""Thread suspension: one thread of a server is suspended while the others keep running."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.reports.metrics.search_cost import SearchCost
+
+from ...definition.test import Test
+from .. import sizes
+from ..coverage_table import CoverageTable
+from ..search_strategy import PlannedRun, SearchState, SearchStrategy
+from .planning import can_stall, stalling, with_riding_stalls
+from .run import StallRun
+
+
+class ThreadSuspension(SearchStrategy):
+    search_run = StallRun
+
+    def applies(self, test: Test) -> bool:
+        return can_stall(test)
+
+    def next_turn(self, test: Test, state: SearchState) -> PlannedRun:
+        chosen, points = sizes.of_drawn_run(test, state.earlier, state.fixed), state.ledger.stalls
+        ends_with_kills = state.ledger.has_sites and state.earlier % search_tuning.WITHOUT_KILLS > 0
+        test = stalling(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
+        return PlannedRun(test, SearchCost("stall", tuple(chosen.items())), tuple(sorted(points.unplaced)))
+
+    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        if stored_plan["faults"]:
+            return with_riding_stalls(test)
+        stalls = stored_plan["stalls"]
+        ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
+        return stalling(test, CoverageTable(), ends_with_kills=ends_with_kills)

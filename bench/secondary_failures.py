@@ -1,0 +1,53 @@
+"""Describes the reruns of a failed run that fail in another way. They are stored beside it, and never replace it."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from splitbrain.reports.formatting.text import truncate_text
+from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.model.record import Doubt
+from splitbrain.reports.terminal.verbose import Line
+
+from .run import RunResult
+from .runner.replay_command import replay_command
+from .storage.file_names import OTHERS, RESULTS
+from .storage.run_directory import read_record
+
+CUT: Final = "this shrink attempt omits some requests, which could make even a correct system fail"
+
+
+def may_lack_requests(result: RunResult) -> bool:
+    """Whether a correct system could fail in this way, because the test has only some requests of its workload.
+
+    For example, a lock is never granted if its release was cut out, and a check may find no order at all.
+    """
+    failure = failure_of(result)
+    return failure is not None and bool(result.test.requests) and failure.kind in ("liveness", "check")
+
+
+def with_workload_doubt(result: RunResult) -> RunResult:
+    record = msgspec.structs.replace(
+        result.record, warnings=(CUT, *result.record.warnings), doubts=("partial-workload",)
+    )
+    return replace(result, record=record)
+
+
+def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
+    """A second failure, with the command that shows it."""
+    text = f"A rerun failed differently: {truncate_text(sentence, 160)}"
+    return [
+        Line(f"{text} ({CUT})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
+        Line(f"  {command}", "command"),
+    ]
+
+
+def kept_second_failures(directory: Path) -> Iterator[Line]:
+    """The second failures in a run's directory, each sentence once."""
+    records = ((read_record(path.parent), path.parent) for path in sorted(directory.glob(f"{OTHERS}/*/{RESULTS}")))
+    places = {record.sentence: (place, record.doubts) for record, place in records if record is not None}
+    for sentence, (place, doubts) in places.items():
+        yield from second_failure_lines(sentence, replay_command(place), doubts)

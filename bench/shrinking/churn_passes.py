@@ -1,0 +1,166 @@
+"""Proposes walks with fewer scenes.
+
+Removing a fault from a run changes all later elections, so faults with fixed times and servers lose their sense.
+Scenes do not, because they wait for packets and name servers by their part. So a walk is shortened by its scenes
+first, and the shrinker begins with a small run.
+"""
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis import search_tuning
+from splitbrain.nemesis.scene import MessageFault, Scene
+from splitbrain.reports.model.failure import failure_of
+
+from ..definition.test import Test
+from ..run import RunResult
+from ..runner.controllers.stepped import UNTIL_UNDONE
+from .passes import Candidates, fewer
+
+Scenes = tuple[Scene, ...]
+
+SHORT_WALK: Final = max(search_tuning.BLAMED_TAILS) + 1
+"""So many scenes can be tried one by one."""
+REACH: Final = 4
+"""A window has so many scenes before its middle, and as many after it."""
+
+
+def scenes_played(result: RunResult) -> int:
+    """The number of scenes that had ended when the walk failed, or ended. Each sends one server away."""
+    failure = failure_of(result)
+    end = result.record.ended_at if failure is None else failure.time
+    return _scenes_until(result, end)
+
+
+def shorter_walks(result: RunResult) -> Iterator[Test]:
+    """Tests with fewer or lighter scenes than the walk, the greatest gain first."""
+    return (
+        replace(result.test, seed=seed, plan=replace(result.plan, walk=scenes)) for scenes, seed in _attempts(result)
+    )
+
+
+def tails_before_damage(result: RunResult, fails: Callable[[Test], bool]) -> list[Test]:
+    """Bisect for the fewest first scenes that fail, and return tests with only the last few of them.
+
+    A prefix repeats the run exactly, and its final reads show damage that clients noticed only much later.
+    """
+    walk = result.plan.walk
+    lengths = range(scenes_played(result))
+    shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, walk[:length])))
+    return [_with_scenes(result, _startable(walk[:shortest][-length:])) for length in search_tuning.BLAMED_TAILS]
+
+
+def walk_tails(result: RunResult) -> Iterator[Test]:
+    """Tests with only the last scenes before the failure, the shortest first."""
+    return (_with_scenes(result, tail) for tail in _tails(result) if len(tail) <= SHORT_WALK)
+
+
+def walk_windows(result: RunResult) -> Iterator[Test]:
+    """Tests with a few consecutive scenes of a long walk, starting with those around the counterexample's operations.
+
+    A write may be lost many scenes before a read shows it, and then no tail reproduces the failure.
+    """
+    walk, failure = result.plan.walk, failure_of(result)
+    if len(walk) <= SHORT_WALK or failure is None:
+        return
+    suspects = [_scenes_until(result, each.completed or each.invoked) for each in failure.operations]
+    for middle in (*suspects, *range(scenes_played(result), 0, -REACH)):
+        yield _with_scenes(result, _startable(walk[max(0, middle - REACH) : middle + REACH]))
+
+
+def light_tails(result: RunResult) -> Iterator[Test]:
+    """The tails with at most one write per scene. They are cheap enough to try with many seeds."""
+    for tail in (*_tails(result), result.plan.walk):
+        light = tuple(_with_writes(scene, 1) for scene in tail)
+        if len(light) <= SHORT_WALK and light != result.plan.walk:
+            yield _with_scenes(result, light)
+
+
+def fewer_walk_scenes(result: RunResult) -> Candidates:
+    """Scenes after the first are removed."""
+    first, *later = result.plan.walk
+    yield from fewer(tuple(later), lambda left: _with_scenes(result, (first, *left)))
+
+
+def plainer_scenes(result: RunResult) -> Candidates:
+    """All scenes lose one kind of fault after the other, and then their writes."""
+    scenes = result.plan.walk
+    for simplify in _SIMPLIFICATIONS:
+        plainer = tuple(map(simplify, scenes))
+        if plainer != scenes and (yield _with_scenes(result, plainer)):
+            scenes = plainer
+
+
+def _without_message_fault(name: MessageFault, scene: Scene) -> Scene:
+    return replace(scene, message_faults=tuple(each for each in scene.message_faults if each != name))
+
+
+_SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
+    lambda scene: replace(scene, rule="none", reply_class=0),
+    lambda scene: replace(scene, message_faults=()),
+    *(partial(_without_message_fault, name) for name in search_tuning.MESSAGE_FAULTS),
+    lambda scene: replace(scene, interrupts_writes=False),
+    lambda scene: replace(scene, loses_quorum=False),
+    lambda scene: replace(scene, splits=False),
+    lambda scene: replace(scene, races=False),
+    lambda scene: replace(scene, restarts="nobody", by="partition"),
+    lambda scene: replace(scene, writes=min(scene.writes, 1)),
+    lambda scene: replace(scene, stranded=0),
+    lambda scene: replace(scene, stranded=min(scene.stranded, 2)),
+    lambda scene: replace(scene, hides=False),
+)
+
+
+def _scenes_until(result: RunResult, time: int) -> int:
+    return sum(fault.lasts == UNTIL_UNDONE and fault.begins <= time for fault in result.timing.chosen)
+
+
+def _tails(result: RunResult) -> Iterator[Scenes]:
+    played = result.plan.walk[: max(1, scenes_played(result))]
+    for length in (*search_tuning.BLAMED_TAILS, len(played)) if played else ():
+        if len(tail := _startable(played[-length:])) < len(result.plan.walk):
+            yield tail
+
+
+def _with_scenes(result: RunResult, scenes: Scenes) -> Test:
+    return replace(result.test, plan=replace(result.plan, walk=scenes))
+
+
+def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
+    """Who wins an election is luck, so seeds vary too."""
+    whole, seed = result.plan.walk, result.test.seed
+    scenes = whole[: max(1, scenes_played(result))]
+    for length in search_tuning.BLAMED_TAILS:
+        if len(tail := _startable(scenes[-length:])) < len(scenes):
+            yield from ((tail, seed + more) for more in range(search_tuning.BLAMED_SEEDS))
+    failure = failure_of(result)
+    shows_late = failure is not None and failure.time > (result.record.healed_at or failure.time)
+    if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
+        yield scenes[: len(scenes) // 2], seed
+        yield _startable(scenes[len(scenes) // 2 :]), seed
+    if len(scenes) < len(whole):
+        yield scenes, seed
+    if len(scenes) > SHORT_WALK:
+        return
+    for most in search_tuning.BLAMED_WRITES:
+        if (lighter := tuple(_with_writes(each, most) for each in scenes)) != scenes:
+            yield lighter, seed
+    for place in range(len(scenes)) if len(scenes) > 1 else ():
+        if len(fewer := _startable(scenes[:place] + scenes[place + 1 :])) < len(scenes):
+            yield fewer, seed
+
+
+def _with_writes(scene: Scene, most: int) -> Scene:
+    return replace(scene, writes=min(scene.writes, most), stranded=min(scene.stranded, most))
+
+
+def _startable(scenes: Scenes) -> Scenes:
+    """A scene that is cut short needs one before it, in which the leader leaves."""
+    first = scenes[0]
+    return (
+        scenes if first.writes else (Scene(writes=1, group=first.group, message_faults=first.message_faults), *scenes)
+    )

@@ -1,0 +1,83 @@
+"""Tries to carry a run on from a broken invariant to a wrong answer.
+
+A replica with a wrong value harms nobody until it leads. So the run is repeated with further faults after the break,
+which let other servers take over. Until the first of them, each repeat is the same run.
+"""
+
+from collections.abc import Sequence
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.sampling import log_uniform
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.failure import failure_of, first_sign
+from splitbrain.reports.model.record import Finding
+from splitbrain.support.processor_time import processor_time
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.random_streams import stream
+
+from ..investigation import Investigation
+from ..run import RunResult
+from ..runner.preparation import families, prepare
+from ..time_budget import OutOfTime
+
+REPEATS, SECONDS = 20, 3.0
+"""The limits of the search: whichever comes first. The seconds are processor time."""
+SHARE: Final = 0.3
+"""The share of the time for shrinking that the search may take."""
+FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
+
+
+def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult, str]:
+    """A repeat in which the broken invariant leads to a wrong answer, or else the run itself; and a sentence on that.
+
+    The sentence is "" if the run has failed in another way, or the user has chosen its steps or its faults.
+    """
+    sign, test = failure_of(result), result.test
+    if sign is None or sign.kind != "invariant" or not isinstance(sign.source, Finding):
+        return result, ""
+    prepared = prepare(test, result.plan)
+    is_chosen = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
+    if is_chosen or all(monitor.name != sign.finder for monitor in prepared.system.monitors):
+        return result, ""
+    named = families(test, prepared.system, prepared.deployment, prepared.kind)
+    allowed = [family for family in FAMILIES if family in named]
+    if not allowed:
+        return result, "No client-visible violation. One may require partitions or kills, which this test lacks."
+    investigation.subject = result
+    random, deadline, repeats = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
+    while repeats < REPEATS and not (repeats and processor_time() > deadline):
+        if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if repeats else 1):
+            break
+        plan = _with_further_faults(result.plan, sign.source, allowed, random)
+        try:
+            repeat = investigation.rerun(test, plan, purpose="with additional faults")
+        except OutOfTime:
+            break
+        repeats += 1
+        failure = failure_of(repeat)
+        if failure is not None and failure.kind == "answer" and sign.is_same(first_sign(repeat)):
+            return repeat, (
+                f"The original run violated only the invariant {sign.finder}. "
+                "Additional faults turned that into this client-visible violation."
+            )
+    return result, (
+        f"No client-visible violation in this run or {pluralize(repeats, 'rerun')} with additional faults "
+        f"(limit: {SECONDS:g} s of CPU time). To search for one, use --fail-on linearizable --until-failure."
+    )
+
+
+def _with_further_faults(plan: Plan, finding: Finding, allowed: Sequence[Family], random: Random) -> Plan:
+    """Up to four faults in a row. The first often comes at once, before the servers can repair the damage."""
+    at = finding.time
+    for _ in range(random.randint(1, 4)):
+        at += int(log_uniform(random, MILLISECOND / 10, SECOND / 2))
+        family, lasts = random.choice(allowed), int(log_uniform(random, SECOND / 5, SECOND))
+        on = random.choice(("primaries", "primaries", "minority", finding.node))
+        shape = random.choice(("isolate", "sides")) if family == "partition" else ""
+        plan = plan.with_fault(Fault(family=family, at=at, lasts=lasts, on=on, shape=shape))
+        at += int(lasts * random.random())
+    return plan

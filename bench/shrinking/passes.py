@@ -1,0 +1,348 @@
+"""The steps that simplify a test, for example by removing faults.
+
+Each step proposes tests that are simpler than the last failing test, the largest change first. The search reports for
+each proposal whether it fails too:
+
+    proposals = fewer_faults(test)
+    proposal = next(proposals)
+    proposal = proposals.send(fails(proposal))  # and so on, until it has no more
+"""
+
+import re
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from dataclasses import replace as changed
+from functools import partial
+from itertools import accumulate, count, islice, pairwise, permutations
+from operator import mul
+from typing import Final, TypeAlias, TypeVar
+
+from msgspec.structs import replace
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.histories.operation import Value
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.support.units import MILLISECOND
+
+from ..definition.catalogue import TESTS
+from ..definition.generators import Request
+from ..definition.test import Test
+from ..runner.preparation import deploy, resolve
+from ..runtimes.nodes.host import messages_of
+
+T = TypeVar("T")
+Candidates: TypeAlias = Generator[Test, bool, None]
+Reduction: TypeAlias = Callable[[Test], Candidates]
+
+
+def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
+    """Nothing happens after some time, but for what is asked in the end. The time is halved between what is too early
+    and what is late enough."""
+    early, late = 0, test.time
+    while late - early > max(precision, late // 8):
+        time = (early + late) // 2
+        shorter = _until(time, test)
+        if shorter.requests and (yield shorter):
+            late = time
+        else:
+            early = time
+
+
+def shorter_waits(test: Test) -> Candidates:
+    """Time in which nothing is planned passes sooner, the longest first."""
+    begins = (fault.begins for fault in test.schedule)
+    planned = {0, *begins, *(each.at for each in test.requests if each.at is not None)}
+    moments = sorted(moment for moment in planned if moment < test.time)
+    waits = sorted(((after - before, after) for before, after in pairwise(moments)), reverse=True)
+    for length, end in waits:
+        for eighths in (8, 6, 4):
+            if length > SHORT and (yield _sooner(test, end, length * eighths // 8)):
+                return
+
+
+def fewer_requests(test: Test) -> Candidates:
+    """Clients ask less."""
+    yield from fewer(test.requests, partial(_with_requests, test))
+
+
+def fewer_faults(test: Test) -> Candidates:
+    """Faults are left out, with those that follow them."""
+    yield from fewer(test.schedule, partial(_with_schedule, test))
+
+
+def fewer_clients(test: Test) -> Candidates:
+    """What one client asks, another one does."""
+    test = _with_threads(test, {})
+    yield test
+    for gone in range(test.clients - 1, 0, -1):
+        for other in range(gone):
+            proposal = _with_threads(test, {gone: other})
+            if (yield proposal):
+                test = proposal
+                break
+
+
+def fewer_servers(test: Test) -> Candidates:
+    """As few servers as will do. A request that names a removed server, such as a final read, names a free one."""
+    system = resolve(test)[0]
+    named = [name for name in deploy(system, test).servers if any(each.input == name for each in test.requests)]
+    for servers in range(1, test.servers):
+        smaller = replace(test, servers=servers)
+        try:
+            left = list(deploy(system, smaller).servers) if named else []
+        except SplitbrainError:
+            continue  # The system cannot have this number of servers.
+        gone, free = [name for name in named if name not in left], [name for name in left if name not in named]
+        for chosen in islice(permutations(free, len(gone)), RENAMINGS):
+            names: dict[Value, Value] = dict(zip(gone, chosen, strict=True))
+            requests = tuple(changed(each, input=names.get(each.input, each.input)) for each in test.requests)
+            if (yield replace(smaller, requests=requests)):
+                return
+
+
+def fewer_keys(test: Test) -> Candidates:
+    """What is asked of one key is asked of another."""
+    keys = list(dict.fromkeys(each.key for each in test.requests))
+    for gone in keys[:0:-1]:
+        requests = tuple(changed(each, key=keys[0]) if each.key == gone else each for each in test.requests)
+        if (yield replace(test, requests=requests)):
+            test = replace(test, requests=requests)
+    yield replace(test, keys=max(1, len({each.key for each in test.requests})))
+
+
+def simpler_values(test: Test) -> Candidates:
+    """Small numbers for large ones: the same for the same, and in the same order. An `$ID` stays large."""
+    if test.workload == TESTS:
+        return
+    numbers = sorted({number for each in test.requests for number in _numbers(each.input) if number > 0})
+    small = dict(zip(numbers, count(1), strict=False))
+    yield replace(test, requests=tuple(changed(each, input=_with(each.input, small)) for each in test.requests))
+
+
+def shorter_texts(test: Test) -> Candidates:
+    """Texts have fewer words: one, or a half of them."""
+    for part in (0, 2):
+        requests = tuple(changed(each, input=_shortened(each.input, part)) for each in test.requests)
+        if requests != test.requests and (yield replace(test, requests=requests)):
+            return
+
+
+def shorter_faults(test: Test) -> Candidates:
+    """Each fault lasts less."""
+    for place in range(len(test.schedule)):
+        for eighths in (1, 4, 6):
+            fault = test.schedule[place]
+            shorter = _with_fault(test, place, replace(fault, lasts=max(MILLISECOND, fault.lasts * eighths // 8)))
+            if (yield shorter):
+                test = shorter
+                break
+
+
+def simpler_faults(test: Test) -> Candidates:
+    """Faults hit all messages instead of some."""
+    for place, fault in enumerate(test.schedule):
+        if 0 < fault.rate < 1:
+            proposal = _with_fault(test, place, replace(fault, rate=1.0))
+            if (yield proposal):
+                test = proposal
+
+
+def fewer_old_messages(test: Test) -> Candidates:
+    """Old messages of one class are repeated instead of all, and on the links of one server."""
+    for place, fault in enumerate(test.schedule):
+        if fault.family != "old-messages":
+            continue
+        servers = deploy(resolve(test)[0], test).servers
+        for field, choices in (("type", messages_of(servers)), ("on", tuple(servers))):
+            for choice in choices if getattr(test.schedule[place], field) in ("", "all") else ():
+                proposal = _with_fault(test, place, replace(test.schedule[place], **{field: choice}))
+                if (yield proposal):
+                    test = proposal
+                    break
+
+
+def rounder_times(test: Test) -> Candidates:
+    """Times are whole tens or hundreds of milliseconds: all of them, or those of one fault or request."""
+    rounded = tuple(each if each.at is None else changed(each, at=_round(each.at)) for each in test.requests)
+    schedule = tuple(map(_rounded, test.schedule))
+    proposal = _with_room(replace(test, schedule=schedule), rounded)
+    if (yield proposal):
+        return
+    for place, fault in enumerate(test.schedule):
+        proposal = _with_fault(test, place, _rounded(fault))
+        if (yield proposal):
+            test = proposal
+    for place, request in enumerate(rounded):
+        proposal = _with_room(test, (*test.requests[:place], request, *test.requests[place + 1 :]))
+        if (yield proposal):
+            test = proposal
+
+
+def numbered_faults(test: Test) -> Candidates:
+    """The faults are numbered by their positions, so that a test need not give their numbers."""
+    numbers = {fault.unit: place for place, fault in enumerate(test.schedule)}
+
+    def selector(text: str) -> str:
+        return re.sub(r"\b(unit|others|rest):(\d+)", lambda found: f"{found[1]}:{numbers[int(found[2])]}", text)
+
+    def trigger(moment: T) -> T:
+        if not isinstance(moment, Trigger):
+            return moment
+        follows = None if moment.follows is None else numbers[moment.follows]
+        return replace(moment, node=selector(moment.node), follows=follows)
+
+    schedule = tuple(
+        replace(each, unit=numbers[each.unit], on=selector(each.on), at=trigger(each.at), until=trigger(each.until))
+        for each in test.schedule
+    )
+    if schedule != test.schedule:
+        yield replace(test, schedule=schedule)
+
+
+SHORT: Final = 50 * MILLISECOND
+"""Nobody minds so long a wait."""
+RENAMINGS: Final = 4
+"""How many choices of other servers are tried for the requests that name removed ones."""
+SMALL: Final[Sequence[Reduction]] = (
+    earlier_end,
+    fewer_servers,
+    fewer_faults,
+    fewer_requests,
+    fewer_clients,
+    shorter_waits,
+)
+"""The steps that leave little of a test."""
+FINE: Final[Sequence[Reduction]] = (
+    fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
+)  # fmt: skip
+"""What makes the rest easy to read."""
+
+
+def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
+    """The test without all of the items, without halves of them, quarters, … and each one, the last first."""
+    size = len(items)
+    while size:
+        end = len(items)
+        while end > 0:
+            left = (*items[: max(0, end - size)], *items[end:])
+            proposal = make(left)
+            if proposal is not None and (yield proposal):
+                items = left
+            end -= size
+        size = min(size, len(items) + 1) // 2
+
+
+def fewer_by_chance(chances: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
+    """The test with fewer items, given the chance that the failure needs each. This takes fewer trials than `fewer`.
+
+    Each proposal leaves out the least likely items, as many as promise the greatest gain. If it passes, one of them is
+    needed, and their chances rise by Bayes' rule (Wang et al. 2021, "Probabilistic Delta Debugging").
+    """
+    chances = dict(chances)
+    while doubted := sorted((item for item in reversed(chances) if chances[item] < 1), key=chances.__getitem__):
+        none_needed = list(accumulate((1 - chances[item] for item in doubted), mul))
+        count = max(range(len(doubted), 0, -1), key=lambda count: count * none_needed[count - 1])
+        gone = doubted[:count]
+        proposal = make(chances.keys() - gone)
+        fails = proposal is not None and (yield proposal)
+        for item in gone:
+            if fails:
+                del chances[item]
+            else:
+                chances[item] = 1 if count == 1 else chances[item] / (1 - none_needed[count - 1])
+
+
+def whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
+    """The faults without those that refer to one that is missing."""
+    units = {fault.unit for fault in schedule}
+    left = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
+    return schedule if len(left) == len(schedule) else whole(left)
+
+
+def _until(time: int, test: Test) -> Test:
+    """The test without the faults and requests that are planned for that time or later."""
+    requests = tuple(each for each in test.requests if each.at is None or each.at < time)
+    schedule = tuple(each for each in test.schedule if each.begins < time)
+    return replace(test, time=min(time, test.time), requests=requests, schedule=whole(schedule))
+
+
+def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:
+    return replace(test, requests=requests) if requests else None
+
+
+def _with_schedule(test: Test, schedule: tuple[Fault, ...]) -> Test:
+    return replace(test, schedule=whole(schedule))
+
+
+def _sooner(test: Test, since: int, by: int) -> Test:
+    """The test with all that is planned for that time or later so much sooner (nanoseconds)."""
+
+    def moved(fault: Fault) -> Fault:
+        if fault.begins < since:
+            return fault
+        if isinstance(fault.at, int):
+            return replace(fault, at=fault.at - by)
+        return replace(fault, at=replace(fault.at, after=fault.at.after - by))
+
+    requests = (
+        each if each.at is None or each.at < since else changed(each, at=each.at - by) for each in test.requests
+    )
+    return replace(test, time=test.time - by, requests=tuple(requests), schedule=tuple(map(moved, test.schedule)))
+
+
+def _with_fault(test: Test, place: int, fault: Fault) -> Test:
+    return replace(test, schedule=(*test.schedule[:place], fault, *test.schedule[place + 1 :]))
+
+
+def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
+    """The test with other threads in the place of some, and without those that ask nothing."""
+    threads = [others.get(each.thread or 0, each.thread or 0) for each in test.requests]
+    numbers = {thread: number for number, thread in enumerate(sorted(set(threads)))}
+    requests = (changed(each, thread=numbers[thread]) for each, thread in zip(test.requests, threads, strict=True))
+    names = {f"c{each.thread or 0}": f"c{numbers[thread]}" for each, thread in zip(test.requests, threads, strict=True)}
+    schedule = tuple(_with_renamed_targets(fault, names) for fault in test.schedule)
+    return replace(test, requests=tuple(requests), schedule=schedule, clients=len(numbers))
+
+
+def _with_renamed_targets(fault: Fault, names: Mapping[str, str]) -> Fault:
+    return replace(fault, on=re.sub(r"[^\s,>]+", lambda found: names.get(found[0], found[0]), fault.on))
+
+
+def _with_room(test: Test, requests: Sequence[Request]) -> Test:
+    """The test with these requests, and a round time in which all of them come."""
+    last = max((each.at for each in requests if each.at is not None), default=0)
+    time = _round(test.time)
+    return replace(test, requests=tuple(requests), time=time if time > last else last + MILLISECOND)
+
+
+def _numbers(value: Value) -> Iterator[int]:
+    if isinstance(value, tuple):
+        for each in value:
+            yield from _numbers(each)
+    elif isinstance(value, int) and not isinstance(value, bool):
+        yield value
+
+
+def _with(value: Value, numbers: Mapping[int, int]) -> Value:
+    if isinstance(value, tuple):
+        return tuple(_with(each, numbers) for each in value)
+    return numbers.get(value, value) if isinstance(value, int) and not isinstance(value, bool) else value
+
+
+def _shortened(value: Value, part: int) -> Value:
+    """The value with one such part of the words of each text in it; 0: with the first word only."""
+    if isinstance(value, tuple):
+        return tuple(_shortened(each, part) for each in value)
+    words = value.split() if isinstance(value, str) else []
+    return " ".join(words[: len(words) // part if part else 1]) if len(words) > 1 else value
+
+
+def _rounded(fault: Fault) -> Fault:
+    at = fault.at
+    at = _round(at) if isinstance(at, int) else replace(at, after=_round(at.after), wait=_round(at.wait))
+    return replace(fault, at=at, lasts=max(MILLISECOND, _round(fault.lasts)))
+
+
+def _round(time: int) -> int:
+    """A time in milliseconds, with two digits that are not 0."""
+    step: int = MILLISECOND * 10 ** max(0, len(str(time // MILLISECOND)) - 2)
+    return (time + step // 2) // step * step

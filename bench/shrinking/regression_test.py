@@ -1,0 +1,260 @@
+"""Writes a failing test as a file for pytest, which needs no run directory."""
+
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import fields
+from decimal import Decimal
+from pathlib import Path
+from textwrap import wrap
+from typing import Any, Final, TypeAlias
+
+from msgspec.structs import replace
+
+from splitbrain.checkers.anomaly_names import anomaly_name
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
+from splitbrain.nemesis.scene import Scene
+from splitbrain.reports.counterexample.explain import explain
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.model.failure import failure_of
+from splitbrain.reports.terminal.event_table import story_text
+from splitbrain.support.units import SHORTEST, UNITS
+from splitbrain.systems.running.names import is_compose_file
+
+from ..definition.catalogue import canonical, is_solution, system_names
+from ..definition.generators import Request
+from ..definition.test import Test, unusual
+from ..definition.user_files import named_paths
+from ..run import RunResult
+from ..runner.replay_command import command
+from ..runtimes.registry import runtime_kind_for
+from .code_format import Bracketed, Code, folded, joined
+
+LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
+"""Fields of a test that are written in their own way."""
+TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
+LINE: Final = 88
+"""So many characters stand in a line, as formatters have it."""
+WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
+WHY_ORIGINAL: Final = (
+    "The original run, before shrinking. It depends less on the server's exact timing. To confirm a fix, also "
+    "search again:"
+)
+GLOSSARY: Final = {
+    "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then makes one server "
+    "unavailable and restores another.",
+    "stranded": "the number of writes sent to that server once it is cut off.",
+    "unit": "the fault's ID, which seeds its random choices.",
+    "thread": "the client that sends the request (0 is c0).",
+    "planner": "the version of the fault generator, pinned for later releases.",
+}
+"""Comments on the arguments whose names do not explain them."""
+
+Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Stalls
+
+
+def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
+    """The text of a file with a test. It imports the system, fails as the run did, and passes once that is mended.
+
+    The file is meant for `folder`. Paths in the test lead from the present working directory, wherever pytest starts.
+    `original` is the test that was shrunk. For real servers it becomes a second test of the file.
+    """
+    test, name = result.test, f"test_{subject(result)}"
+    failure = failure_of(result)
+    assert failure is not None
+    tests = {"TEST": test}
+    functions = [_function(name, "TEST", test, failure.key, folder)]
+    if original is not None and not original.requests and original != test and runtime_kind_for(test).costly:
+        tests["ORIGINAL"] = original
+        search = command(replace(original, plan=None, heal_on_violation=False))
+        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {search} --until-failure")
+        functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
+    # The tests stand outside of the functions, whose code pytest prints when they fail.
+    is_inside = _has_paths(test)
+    constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
+    glossary = "".join(f"{line}\n" for line in _glossary(constants))
+    if is_inside:
+        constants = f"# {WHY_FOLDER}\nwith chdir({_way_back(folder)}):\n{constants}"
+    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
+    return "\n\n\n".join((head, *functions)) + "\n"
+
+
+def subject(result: RunResult) -> str:
+    """The kind of the failure, as a part of a name: `stale_read`."""
+    failure = failure_of(result)
+    assert failure is not None
+    has_evidence = any(verdict.evidence for verdict in result.verdicts)
+    name = anomaly_name(failure.anomaly) if has_evidence else failure.finder
+    return re.sub(r"\W+", "_", name).strip("_").lower()
+
+
+def _imports(tests: Sequence[Test]) -> list[str]:
+    """The lines that import what these tests of one system use."""
+    test = tests[0]
+    module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
+    renamed = "" if attribute == "system" else " as system"
+    used = {type(part).__name__ for each in tests for part in _parts(each)}
+    names = ", ".join([*sorted({*used, "Test"}), "verify"])
+    system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
+    standard = ["from contextlib import chdir", "from pathlib import Path", ""] if _has_paths(test) else []
+    return [*standard, *sorted([f"from splitbrain import {names}", *system])]
+
+
+def _glossary(code: str) -> Iterator[str]:
+    for argument, meaning in GLOSSARY.items():
+        if re.search(rf"\b{argument}=", code):
+            yield from wrap(f"{argument}: {meaning}", LINE, initial_indent="# ", subsequent_indent="#   ")
+
+
+def _constant(name: str, test: Test, indent: int) -> str:
+    code = Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")")
+    return "\n".join(folded(code, LINE, indent)).removesuffix(",")
+
+
+def _function(name: str, constant: str, test: Test, key: str, folder: Path, comment: Sequence[str] = ()) -> str:
+    call = Bracketed("verify(", (constant, _named("kept_for", key)), ")")
+    inside = [f"with chdir({_way_back(folder)}):"] if _has_paths(test) else []
+    *first, last = folded(call, LINE - 4, 4 * len(inside))
+    body = [*inside, *first, last.removesuffix(",")]
+    return "\n    ".join((f"def {name}() -> None:", *(f"# {printable(line)}" for line in comment), *body))
+
+
+def _has_paths(test: Test) -> bool:
+    names_files = test.binaries or is_compose_file(test.system) or ".py:" in test.system + test.workload
+    return bool(names_files and named_paths(test))
+
+
+def _way_back(folder: Path) -> str:
+    """Code for the present working directory, in a file that lies in `folder`."""
+    way = os.path.relpath(Path.cwd(), folder.resolve())
+    return "Path(__file__).resolve().parent" + ("" if way == "." else f" / {joined(_quoted(way))}")
+
+
+def _by_name(test: Test) -> bool:
+    """Whether the test has to name its system, because no import finds it."""
+    return is_solution(test.system) or is_compose_file(test.system) or ".py:" in canonical(test.system)
+
+
+def _docstring(result: RunResult) -> str:
+    """What is wrong, what shows it, and the key events."""
+    record = result.record
+    sentence = record.sentence if record.grade == "crashed" else f"{record.sentence[:1].upper()}{record.sentence[1:]}"
+    first, rest = _summary(f"{sentence}.")
+    shown = [line for verdict in result.verdicts for line in explain(verdict, result.history, record.started_at)]
+    told = (
+        story_text(record.story, record.started_at, LINE) if record.story is not None and record.story.sentences else ()
+    )
+    parts = ([first], [rest] if rest else [], shown, ["Key events:", *told] if told else [])
+    text = "\n\n".join("\n".join(line for long in part for line in _wrapped(printable(long))) for part in parts if part)
+    return text.replace("\\", "\\\\").replace('"""', r"\"\"\"") + ("\n" if "\n" in text else "")
+
+
+def _summary(sentence: str) -> tuple[str, str]:
+    """The sentence if it fits in a line, else what it begins with, and the rest."""
+    if len(sentence) <= LINE - 6:
+        return sentence, ""
+    for separator in ("; ", ": "):
+        parts = re.fullmatch(rf"((?:\S+: )?.+?){separator}(.+)", sentence, re.DOTALL)  # a name alone says too little
+        if parts is not None and len(parts[1]) <= LINE - 6:
+            return f"{parts[1]}.", parts[2]
+    return "This fails.", sentence
+
+
+def _wrapped(line: str) -> list[str]:
+    indent = " " * (len(line) - len(line.lstrip()) + 2)
+    return wrap(line, LINE, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+
+
+def _parts(test: Test) -> Iterator[Part]:
+    yield from test.requests
+    if (plan := test.plan) is not None:
+        yield from filter(None, (plan, plan.outline, plan.aim, plan.stalls, *plan.walk))
+    for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
+        yield fault
+        yield from (moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger))
+
+
+def _arguments(test: Test) -> Iterator[Code]:
+    """The arguments of `Test`, without what is usual."""
+    yield _named("system", test.system) if _by_name(test) else "system=system"
+    yield _named("workload", test.workload)
+    yield _named("seed", test.seed)
+    given = unusual(test)
+    if not test.requests and not test.schedule:
+        given["planner"] = test.planner  # so that the seed draws the same faults in later releases
+    for name, value in given.items():
+        follows = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
+        if name not in LEFT_OUT and not follows:
+            yield _named(name, value)
+    is_numbered = all(each.unit == place and _is_long(each) for place, each in enumerate(test.schedule))
+    for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
+        if parts:
+            yield Bracketed(f"{name}=[", tuple(_call(each, without="unit" * is_numbered) for each in parts), "]")
+
+
+def _is_long(fault: Fault) -> bool:
+    """Whether all its times are long enough for a fault without a number, which counts as written by hand."""
+    parts = (fault, fault.at, fault.until)
+    times = (getattr(part, name, None) for part in parts for name in TIMES)
+    return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
+
+
+def _call(part: Part, before: str = "", without: str = "") -> Code:
+    """The call that makes this part of a test, without what is usual."""
+    usual: dict[str, object]
+    if isinstance(part, Request):
+        values = {each.name: getattr(part, each.name) for each in fields(part)}
+        usual = {each.name: each.default for each in fields(part)}
+        places = 3 if part.input is not None else 2 if part.key is not None else 1
+    else:
+        values = {name: getattr(part, name) for name in part.__struct_fields__}
+        defaults = part.__struct_defaults__
+        usual = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
+        places = 0
+    if isinstance(part, Fault) and not _is_long(part):
+        return Bracketed(f"{before}Fault(", tuple(_in_nanoseconds(values, usual)), ")")
+    written = [
+        _value(name, value) if place < places else _named(name, value)
+        for place, (name, value) in enumerate(values.items())
+        if name != without and (place < places or name not in usual or value != usual[name])
+    ]
+    return Bracketed(f"{before}{type(part).__name__}(", tuple(written), ")")
+
+
+def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -> Iterator[Code]:
+    """The arguments of a fault with a very short time. Beside times with units, it would count as a mistake."""
+    for name, value in values.items():
+        if name not in usual or value != usual[name]:
+            yield _quoted(value, f"{name}=")
+
+
+def _named(name: str, value: object) -> Code:
+    return _value(name, value, f"{name}=")
+
+
+def _value(name: str, value: Any, before: str = "") -> Code:
+    if isinstance(value, Trigger | Plan | Outline | Aim):
+        return _call(value, before)
+    if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene):
+        return Bracketed(f"{before}[", tuple(map(_call, value)), "]")
+    if name in TIMES and isinstance(value, int) and value:
+        return before + (_time(value) if value >= SHORTEST else f"{value:_}")
+    return _quoted(value, before)
+
+
+def _time(nanoseconds: int) -> str:
+    """A time with its unit and all of its digits: `"3s"`, `"1.25s"`, `"40.000123ms"`."""
+    unit = "s" if nanoseconds >= UNITS["s"] else "ms"
+    return f'"{(Decimal(nanoseconds) / UNITS[unit]).normalize():f}{unit}"'
+
+
+def _quoted(value: object, before: str = "") -> Code:
+    """Python's own notation, with the quotation marks that formatters use."""
+    if isinstance(value, tuple):
+        if len(value) == 1:
+            return f"{before}({joined(_quoted(value[0]))},)"
+        return Bracketed(f"{before}(", tuple(map(_quoted, value)), ")")
+    if isinstance(value, str) and not {'"', "\\"} & {*value}:
+        return before + (f'"{repr(value)[1:-1]}"' if "'" not in value else f'"{value}"')
+    return f"{before}{value!r}"

@@ -1,0 +1,159 @@
+"""Shrinks a stored run, and keeps the smallest run inside its directory."""
+
+import shutil
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from splitbrain.reports.formatting.text import pluralize
+from splitbrain.reports.model.checked_run import CheckedRun
+from splitbrain.reports.model.failure import anomaly_of
+from splitbrain.reports.model.record import Size
+from splitbrain.reports.trace.from_history import story_of_history
+from splitbrain.reports.trace.storage import read_trace
+from splitbrain.support import output_file
+
+from ..investigation import Investigation, NotSaved
+from ..run import Recording, RunResult, run, store
+from ..run_writer import report_of
+from ..runner.main_loop import Progress
+from ..runner.preparation import resolve
+from ..runner.replay_command import replay_command
+from ..runtimes.registry import runtime_kind_for
+from ..storage.file_names import REPORT, SHRUNK_DIR
+from ..storage.run_directory import read_servers, wrap_os_errors
+from .checkpoint import checkpoint_of
+from .client_impact import carry_on
+from .shrinker import HURRY, ShrinkResult, shrink
+
+EVENTS_PER_SECOND: Final = 10_000
+"""A run with more events for each second of the time limit is not shrunk: its story alone would take too long."""
+KEEPS: Final = "Ctrl-C keeps the progress so far"
+
+
+class Shrinking:
+    """Shrinks the `recorded` run, from the checkpoint in its `directory`."""
+
+    def __init__(self, recorded: RunResult, directory: Path, investigation: Investigation) -> None:
+        self.checkpoint = checkpoint_of(recorded, directory)
+        self.smallest = self._recorded = recorded
+        self._directory = directory
+        self._investigation = investigation
+        self._is_costly = runtime_kind_for(recorded.test).costly
+        self._carried_on = ""
+
+    def search(self, processes: int, tell: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
+        """Carry a broken invariant on to a wrong answer, and make that run small. `tell` gets each smaller run."""
+
+        def take(smaller: RunResult) -> None:
+            self.smallest = smaller
+            tell(smaller)
+
+        self._report()
+        try:
+            self.smallest, self._carried_on = carry_on(self._recorded, self._investigation)
+            return shrink(
+                self.smallest,
+                self._investigation,
+                checkpoint=self.checkpoint,
+                tell=take,
+                processes=processes,
+                after_trial=self._after_trial,
+            )
+        finally:
+            self.checkpoint.save(self._directory)
+
+    def recording(self, where: Path, *, minimal: bool) -> Recording:
+        """For the repeat that keeps the smallest run."""
+        plan, place = self._recorded.plan, self._recorded.record.place
+        return Recording(
+            self.smallest.plan,
+            replay_command(where),
+            minimal,
+            trial_log=self.smallest.record.event_log,
+            blamed=len(plan.blamed),
+            anomaly=anomaly_of(self._recorded),
+            carried_on=self._carried_on,
+            place=f"in the original run, {place}" if plan.walk and place else "",
+        )
+
+    def store(self, where: Path) -> RunResult:
+        """Keep the smallest run at once. Without a repeat it has no logs and no messages."""
+        small = self.smallest
+        story = story_of_history(CheckedRun(small.record, small.history, small.verdicts))
+        record = msgspec.structs.replace(small.record, story=story, carried_on=self._carried_on)
+        stored = store(replace(small, record=record), where)
+        if stored.directory is not None:  # Shrinking can go on from either run.
+            msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
+        return stored
+
+    def _after_trial(self) -> None:
+        self._report()
+        if self._is_costly:
+            self.checkpoint.save(self._directory)
+
+    def _report(self) -> None:
+        size = size_of(self.smallest)
+        left = f"{pluralize(size.operations, 'operation')} and {pluralize(size.faults, 'fault')} left"
+        spent = self._investigation.allowance.words
+        phase = f"shrinking, {left} after {spent}; attempt {len(self.checkpoint.tried) + 1}"
+        self._investigation.progress(Progress(phase, 0, 0, KEEPS))
+
+
+def shrink_and_save(
+    result: RunResult, directory: Path, investigation: Investigation, processes: int = 1
+) -> tuple[RunResult | None, bool]:
+    """The smallest run found within the allowance, and whether the search came to its end.
+
+    The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
+    RunDirectoryError if that is not possible.
+    """
+    shrinking, allowance = Shrinking(result, directory, investigation), investigation.allowance
+    is_too_long = result.events > allowance.seconds * EVENTS_PER_SECOND
+    shrunk = ShrinkResult(None, 0) if is_too_long else shrinking.search(processes)
+    small = None
+    if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
+        investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, KEEPS))
+        small = _kept(shrinking, shrunk, directory / SHRUNK_DIR, investigation)
+        if small is None:
+            return None, False
+        _show_in_report(small, result, directory)
+    checkpoint = shrinking.checkpoint
+    checkpoint.seconds = max(checkpoint.seconds, allowance.seconds)
+    checkpoint.finished = shrunk.finished
+    checkpoint.save(directory)
+    return small, shrunk.finished
+
+
+def size_of(result: RunResult) -> Size:
+    return result.record.size(len(result.history))
+
+
+def _kept(shrinking: Shrinking, shrunk: ShrinkResult, where: Path, investigation: Investigation) -> RunResult | None:
+    """The smallest run in its directory; None if its repeat has differed, or it cannot be written."""
+    shutil.rmtree(where, ignore_errors=True)  # An earlier search has left its result there.
+    if not shrunk.interrupted:
+        small, recording = shrinking.smallest, shrinking.recording(where, minimal=shrunk.minimal)
+        has_time = shrunk.finished and investigation.allowance.share_after() < HURRY
+        saved = investigation.save(small, lambda: run(small.test, where, recording=recording, trials=has_time))
+        if not isinstance(saved, NotSaved):
+            return saved
+        shutil.rmtree(where, ignore_errors=True)
+        if not saved.interrupted:
+            return None
+    stored = shrinking.store(where)
+    return None if stored.unwritten else stored
+
+
+def _show_in_report(small: RunResult, result: RunResult, directory: Path) -> None:
+    _, workload = resolve(small.test)
+    page = report_of(result.test, _stored(result, directory), workload.checkers, _stored(small, directory / SHRUNK_DIR))
+    with wrap_os_errors(directory / REPORT):
+        output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
+
+
+def _stored(result: RunResult, directory: Path) -> CheckedRun:
+    return CheckedRun(result.record, result.history, result.verdicts, read_servers(directory), read_trace(directory))

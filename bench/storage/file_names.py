@@ -1,0 +1,22 @@
+"""The names of the files in run directories and campaigns. This module imports nothing, so it loads quickly."""
+
+from typing import Final
+
+TEST: Final = "test.json"
+PLAN: Final = "plan.json"
+HISTORY: Final = "history.jsonl"
+FAULTS: Final = "faults.jsonl"
+EVENTS: Final = "messages.jsonl"
+COMPRESSED_EVENTS: Final = f"{EVENTS}.gz"
+CALLS: Final = "calls.gz"
+SERVERS: Final = "servers.json"
+RESULTS: Final = "results.json"
+SHRUNK_DIR: Final = "smallest"
+SHRINKING: Final = "shrinking.json"
+COST: Final = "cost.json"
+OTHERS: Final = "others"
+REPORT: Final = "report.html"
+
+SITES: Final = "sites.json"
+
+CAMPAIGN: Final = "campaign.json"

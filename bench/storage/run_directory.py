@@ -1,0 +1,481 @@
+"""The run directory: everything about one run, in files.
+
+runs/latest                     a link to the run that ended last; without links, a file with `run: PATH`
+runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and so on
+    test.json                   the test, and the code that ran it
+    plan.json                   the plan, which `replay` follows
+    history.jsonl               what happened, written while it happens
+    faults.jsonl                the faults that the run came to, with their targets and effects
+    messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
+    calls.gz                    the system calls of traced programs, which `replay` compares
+    servers.json                the server of each operation, roles over time, log lines with times
+    nodes/<node>.log            what nodes logged
+    data/<node>/                what a program had in its directory in the end, where it was asked for
+    network.pcap                the packets that arrived, where they were asked for
+    results.json                the verdicts
+    smallest/                   the run directory of the smallest run that fails in the same way
+    shrinking.json              how far shrinking has come
+    cost.json                   the CPU time of a failed run of real servers
+    others/<run id>/            repeats of the run that have failed in another way
+    report.html                 all of it to look at
+"""
+
+import os
+import re
+import shutil
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from glob import escape
+from itertools import count
+from pathlib import Path
+from urllib.parse import quote
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.histories.formats.jsonl import to_header
+from splitbrain.histories.journal import FileJournal
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.events.files import as_json, as_line
+from splitbrain.reports.formatting.text import printable
+from splitbrain.reports.model import legacy
+from splitbrain.reports.model.origin import Origin
+from splitbrain.reports.model.record import RunRecord, Size
+from splitbrain.reports.model.server_record import ServerRecord
+from splitbrain.reports.model.violation import Violation
+from splitbrain.support import output_file
+
+from ..definition.dates import SEEDED
+from ..definition.test import Test, as_data, run_id
+from ..runtimes.provenance import Provenance
+from .file_names import CAMPAIGN, COST, FAULTS, PLAN, SERVERS, TEST
+from .file_names import HISTORY as HISTORY
+from .file_names import REPORT as REPORT
+from .file_names import RESULTS as RESULTS
+from .saved_runs import decoded
+
+LOGS, CAPTURE, DATA = "nodes", "network.pcap", "data"
+LATEST, _POINTER = "latest", b"run: "
+PLAN_FORMAT = 1
+
+
+class StoredTest(msgspec.Struct, frozen=True, kw_only=True):
+    """What `test.json` holds."""
+
+    test: Test
+    provenance: Provenance
+
+
+class Results(msgspec.Struct, frozen=True, kw_only=True):
+    """The content of `results.json`, apart from the verdicts. Format 1 has only the `record` of these fields."""
+
+    format: int = 1
+    record: RunRecord
+    operations: int = 0
+    cause: str = ""
+    violation: Violation | None = None
+    origin: Origin | None = None
+
+    @property
+    def size(self) -> Size:
+        return self.record.size(self.operations)
+
+
+class Cost(msgspec.Struct, frozen=True):
+    """The content of `cost.json`. It differs between equal runs, so it is no part of their results."""
+
+    cpu_seconds: float
+    format: int = 1
+
+
+class _Format(msgspec.Struct):
+    """The first field of `plan.json`. The others are those of `Plan`."""
+
+    format: int
+
+
+class _Planned(msgspec.Struct):
+    """What a line of `faults.jsonl` holds, but for what came of the fault."""
+
+    fault: Fault
+
+
+class RunDirectory:
+    """A run directory that is being written: the one that is named, or `<name>-2`, … where there is a run already.
+
+    No run is ever removed, and of benches that run at once each has its own. Every method raises RunDirectoryError, in
+    one line, if the file system does not let it.
+    """
+
+    def __init__(self, wanted: Path, recorded: StoredTest, plan: Plan) -> None:
+        self.recorded = recorded
+        with wrap_os_errors(wanted):
+            self.path, self._before = _take(wanted, _stored(recorded))
+        try:
+            self.write_lines(PLAN, [{"format": PLAN_FORMAT, **msgspec.to_builtins(plan)}])
+            self.journal = FileJournal(self.path / HISTORY)
+        except RunDirectoryError:
+            shutil.rmtree(self.path, ignore_errors=True)  # nothing is in it
+            raise
+
+    def update_test(self, recorded: StoredTest) -> None:
+        self.recorded = recorded
+        self.write(TEST, _stored(recorded))
+
+    def write(self, name: str, text: str) -> None:
+        """Write a file of text. Half a surrogate pair is written as an escape."""
+        self.write_bytes(name, [text.encode("utf-8", "backslashreplace")])
+
+    def write_bytes(self, name: str, pieces: Iterable[bytes]) -> None:
+        """Write a file piece by piece, whole or not at all; the folder in its name is created."""
+        path = self.path / name
+        with wrap_os_errors(path):
+            path.parent.mkdir(exist_ok=True)
+            output_file.write(path, pieces)
+
+    def write_json(self, name: str, value: object) -> None:
+        """Write a value as indented JSON, in an order that never varies."""
+        self.write(name, _json(value))
+
+    def write_lines(self, name: str, rows: Iterable[object]) -> None:
+        """Write JSON Lines, one for each row; of a row that holds what has no encoding, a string that describes it."""
+        self.write_bytes(name, map(as_line, rows))
+
+    def logs(self) -> Path:
+        """The directory for what nodes log, for worlds that write it themselves."""
+        with wrap_os_errors(self.path / LOGS):
+            (self.path / LOGS).mkdir(exist_ok=True)
+        return self.path / LOGS
+
+    def write_logs(self, logs: Mapping[str, Iterable[str]]) -> None:
+        """Write what each node logged, if it did: lines that cannot steer a terminal."""
+        for node, lines in logs.items():
+            text = "".join(f"{printable(line)}\n" for text in lines for line in text.split("\n"))
+            if text:
+                self.write(f"{LOGS}/{quote(node, safe='')}.log", text)  # a node may be called dc1/s1
+
+    def has_events(self) -> bool:
+        """Whether anything was recorded in it."""
+        try:
+            return (self.path / HISTORY).stat().st_size > len(to_header())
+        except OSError:
+            return False
+
+    def remove_if_empty(self) -> None:
+        """Remove it if nothing has happened in it, and there are no logs, which say why."""
+        with suppress(OSError):
+            files = {path.name for path in self.path.rglob("*") if path.is_file()}
+            if files == {TEST, PLAN, HISTORY} and not self.has_events():
+                shutil.rmtree(self.path)
+
+    def merge(self) -> None:
+        """Take the place of the run before it, if the results are the same to the byte: in virtual time it was the very
+        same run then. Nothing is removed but what is replaced by its equal."""
+        before = self._before
+        if before is None or _read(before / RESULTS) != (results := _read(self.path / RESULTS)) or results is None:
+            return
+        if (self.path / DATA).exists():  # The files of servers have links, modes and empty folders, and stay in place.
+            return
+        with suppress(OSError):  # both are kept, then
+            files = [path for path in self.path.rglob("*") if path.is_file()]
+            for path in files:
+                twin = before / path.relative_to(self.path)
+                twin.parent.mkdir(parents=True, exist_ok=True)
+                path.replace(twin)
+            shutil.rmtree(self.path)
+            self.path = before
+
+
+def run_path(runs: Path, campaign: str, test: Test) -> Path:
+    """Where a test's run directory belongs."""
+    return runs / campaign / run_id(test)
+
+
+def link_latest(runs: Path, directory: Path | None) -> None:
+    """Point `runs/latest` at the run, if it was kept. Without symbolic links it is a file with the run's path."""
+    link, fresh = runs / LATEST, runs / f".latest.{os.getpid()}"
+    if directory is not None and not link.is_symlink() and (link / TEST).is_file():
+        _move_aside(link)
+    if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
+        return
+    with suppress(OSError, ValueError):
+        target = Path(os.path.relpath(directory, runs)).as_posix()
+        fresh.unlink(missing_ok=True)
+        if sys.platform != "win32":  # Few users may make links there, and none can be replaced in one step.
+            with suppress(OSError):  # Some file systems have no links.
+                fresh.symlink_to(target, target_is_directory=True)
+        if not fresh.is_symlink():
+            fresh.write_bytes(_POINTER + os.fsencode(target) + b"\n")
+        fresh.replace(link)
+
+
+def permanent_path(directory: Path, runs: Path) -> Path:
+    """A path that still leads to this run after `runs/latest` is repointed."""
+    link = runs / LATEST
+    if link.is_symlink() or directory.resolve() != link.resolve():
+        return directory.resolve() if directory.is_symlink() else directory
+    moved = _move_aside(link)
+    link_latest(runs, moved)
+    return moved or directory
+
+
+def _move_aside(copy: Path) -> Path | None:
+    """CI artifacts follow links, so `latest` arrives as a copy of a run. It may be the only copy, and is kept."""
+    places = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
+    with suppress(OSError):
+        free = next(each for each in places if not each.exists())
+        os.renames(copy, free)
+        return free
+    return None
+
+
+def _pointed_at(file: Path) -> Path | None:
+    """The run that a file `latest` names; None for any other path."""
+    text = _read(file) if file.name == LATEST and os.path.isfile(file) else None
+    if text is None or not text.startswith(_POINTER):
+        return None
+    return file.parent / os.fsdecode(text.removeprefix(_POINTER).rstrip(b"\r\n"))
+
+
+def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) -> StoredTest:
+    """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
+    path = directory / TEST
+    try:
+        return _with_planner(rewrite(path.read_bytes()))
+    except FileNotFoundError:
+        raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    except msgspec.DecodeError as error:
+        raise RunDirectoryError(f"{path}: invalid test definition: {error}") from None
+
+
+def _with_planner(stored: bytes) -> StoredTest:
+    """The content of a `test.json`.
+
+    A test without a planner was drawn by the first, and one without a date had a seeded one.
+    """
+    recorded = msgspec.json.decode(stored, type=StoredTest)
+    named = msgspec.json.decode(stored)["test"]
+    former = {name: value for name, value in (("planner", 1), ("date", SEEDED)) if name not in named}
+    return msgspec.structs.replace(recorded, test=msgspec.structs.replace(recorded.test, **former))
+
+
+def unknown_fields(directory: Path, recorded: StoredTest) -> tuple[str, ...]:
+    """The fields of its `test.json` that this version does not know, and leaves out: `test.speed`."""
+    return tuple(_unknown(msgspec.json.decode((directory / TEST).read_bytes()), msgspec.to_builtins(recorded)))
+
+
+def _unknown(found: object, known: object) -> Iterator[str]:
+    if isinstance(found, dict) and isinstance(known, dict):
+        for name, value in found.items():
+            if name not in known:
+                yield name
+            else:
+                yield from (f"{name}.{inner}" for inner in _unknown(value, known[name]))
+    elif isinstance(found, list) and isinstance(known, list | tuple):
+        for number, (value, its) in enumerate(zip(found, known, strict=False)):
+            yield from (f"{number}.{inner}" for inner in _unknown(value, its))
+
+
+def read_results(directory: Path) -> Results | None:
+    """The results of a run; None if it did not get so far, or they cannot be read."""
+    results = decoded(directory / RESULTS, Results)
+    if results is None:
+        return None
+    record = results.record
+    if not (record.doubts or record.ignored):
+        record = msgspec.structs.replace(record, **legacy.states_of(record.sentence, record.warnings))
+        results = msgspec.structs.replace(results, record=record)
+    if results.violation is None or results.violation.name:
+        return results
+    violation = msgspec.structs.replace(results.violation, name=legacy.name_of_run(results.cause))
+    return msgspec.structs.replace(results, violation=violation)
+
+
+def read_record(directory: Path) -> RunRecord | None:
+    """The record in the results of a run, if there are any."""
+    results = read_results(directory)
+    return None if results is None else results.record
+
+
+def read_cost(directory: Path) -> float:
+    """The CPU seconds of a stored run; 0 if they are not known."""
+    return (decoded(directory / COST, Cost) or Cost(0.0)).cpu_seconds
+
+
+def read_servers(directory: Path) -> ServerRecord | None:
+    """The server of each operation and the roles of the servers; None if they were not kept."""
+    return decoded(directory / SERVERS, ServerRecord)
+
+
+def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:
+    """The names of the checkers that judged a run directory's run, or only of those that found this validity."""
+    try:
+        verdicts = msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"]
+        return tuple(each["checker"] for each in verdicts if not validity or each["validity"] == validity)
+    except (OSError, msgspec.DecodeError, KeyError, TypeError):
+        return ()
+
+
+def read_plan(directory: Path) -> Plan | tuple[Fault, ...] | None:
+    """The plan of a stored run. Raises RunDirectoryError if it cannot be read.
+
+    Releases up to 0.5 stored only the faults, and of an interrupted run only some. None if the plan is not known.
+    """
+    path = directory / PLAN
+    try:
+        stored = path.read_bytes()
+        if (found := msgspec.json.decode(stored, type=_Format).format) > PLAN_FORMAT:
+            raise RunDirectoryError(
+                f"{path}: it has format {found}, which this version cannot read: upgrade Splitbrain"
+            )
+        return msgspec.json.decode(stored, type=Plan)
+    except FileNotFoundError:
+        record = read_record(directory)
+        return None if record is not None and record.grade == "interrupted" else _read_faults(directory)
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    except msgspec.DecodeError as error:
+        what = f"{path}: invalid fault schedule: {error}"
+        raise RunDirectoryError(f"{what}; without this file the faults are taken from {FAULTS}") from None
+
+
+def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
+    path = directory / FAULTS
+    try:
+        lines = path.read_bytes().splitlines()
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    faults: list[Fault] = []
+    for number, line in enumerate(lines, 1):
+        try:
+            faults.append(msgspec.json.decode(line, type=_Planned).fault)
+        except msgspec.DecodeError as error:
+            what = f"{path}: line {number} is not a valid fault: {error}"
+            raise RunDirectoryError(
+                f"{what}; without this file the fault schedule is generated from the seed"
+            ) from None
+    return tuple(faults)
+
+
+def find_run(name: str, runs: Path) -> Path:
+    """The run directory that a user means: a path, `latest`, or a run id, which means the newest run of that test.
+
+    A unique prefix stands for a run id, as in `3028a4` or `3028a4/smallest`. Raises RunDirectoryError if there is none.
+    """
+    name = without_page(name)
+    if os.path.isfile(Path(name) / TEST):
+        return Path(name)
+    pointed = _pointed_at(Path(name)) or _pointed_at(runs / name)
+    if pointed is not None and os.path.isfile(pointed / TEST):
+        return pointed
+    for folder in (runs, *sorted(runs.glob("*"))):
+        if os.path.isfile(folder / name / TEST):
+            return max(_runs(folder / name).items())[1]
+    prefix, _, subdirectory = name.partition("/")
+    found = _run_with_prefix(prefix, runs)
+    if found is not None and os.path.isfile(found / subdirectory / TEST):
+        return found / subdirectory
+    if os.path.isfile(Path(name) / CAMPAIGN):
+        raise RunDirectoryError(f"{name} is a campaign: pass one of its runs (see `splitbrain list runs`)")
+    raise RunDirectoryError(f"{name}: no such run: pass a run directory, or the id of a run in {runs}")
+
+
+def without_page(name: str) -> str:
+    """Return the directory for the path or `file:` URL of a report or a campaign's page, and any other name as is."""
+    if name.startswith("file://"):
+        from urllib.parse import urlsplit
+        from urllib.request import url2pathname  # It is slow to load.
+
+        name = url2pathname(urlsplit(name).path)
+    path = Path(name)
+    return str(path.parent) if path.name in (REPORT, "index.html") else name
+
+
+def _run_with_prefix(prefix: str, runs: Path) -> Path | None:
+    """The newest run whose id starts with the prefix. Raises RunDirectoryError if several ids do."""
+    if not re.fullmatch("[0-9a-f]+", prefix):
+        return None
+    tests = (test for depth in ("", "*/") for test in runs.glob(f"{depth}{prefix}*/{TEST}"))
+    ids = sorted({test.parent.name for test in tests if re.fullmatch("[0-9a-f]+", test.parent.name)})
+    if len(ids) > 1:
+        listed = ", ".join(ids[:4]) + (", …" if ids[4:] else "")
+        raise RunDirectoryError(f"{prefix}: matches {len(ids)} run ids ({listed}): pass a longer prefix")
+    return find_run(ids[0], runs) if ids else None
+
+
+def _take(wanted: Path, test: str) -> tuple[Path, Path | None]:
+    """A directory for a run, in which its test is written, and the newest run before it.
+
+    Whoever creates the file with the test has the directory.
+    """
+    runs = _runs(wanted) if wanted.exists() else {}
+    before = max(runs.items())[1] if runs else None
+    for number in count(max(runs, default=0) + 1):
+        path = _numbered(wanted, number)
+        path.mkdir(parents=True, exist_ok=True)
+        try:
+            with open(path / TEST, "x", encoding="utf-8") as file:
+                file.write(test)
+        except FileExistsError:
+            before = path
+            continue
+        except BaseException:
+            with suppress(OSError):
+                (path / TEST).unlink(missing_ok=True)
+                path.rmdir()
+            raise
+        if len(os.listdir(path)) > 1:
+            (path / TEST).unlink()
+            raise RunDirectoryError(f"{path}: exists and is not a run directory: move it or choose a different path")
+        return path, before
+    raise AssertionError("there is always a next number")
+
+
+def _runs(first: Path) -> dict[int, Path]:
+    """The runs that are kept under a name, by their numbers: the first of them is 1."""
+    found = {1: first} if (first / TEST).is_file() else {}
+    for path in first.parent.glob(f"{escape(first.name)}-*"):
+        number = path.name.removeprefix(f"{first.name}-")
+        if number.isdecimal() and str(int(number)) == number and int(number) > 1 and (path / TEST).is_file():
+            found[int(number)] = path
+    return found
+
+
+def _numbered(first: Path, number: int) -> Path:
+    return first if number == 1 else first.with_name(f"{first.name}-{number}")
+
+
+def _stored(recorded: StoredTest) -> str:
+    """The text of `test.json`."""
+    data = msgspec.to_builtins(recorded, order="deterministic") | {"test": as_data(recorded.test)}
+    return _indented(msgspec.json.encode(data))
+
+
+def _json(value: object) -> str:
+    return _indented(as_json(value))
+
+
+def _indented(data: bytes) -> str:
+    return msgspec.json.format(data, indent=2).decode() + "\n"
+
+
+def _read(path: Path) -> bytes | None:
+    try:
+        return path.read_bytes()
+    except OSError:
+        return None
+
+
+@contextmanager
+def wrap_os_errors(path: Path) -> Iterator[None]:
+    """Raise RunDirectoryError, with the path and the reason, for what the file system refuses in this block."""
+    try:
+        yield
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be written: {error.strerror or error}") from None

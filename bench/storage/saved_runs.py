@@ -1,0 +1,112 @@
+"""Lists the run directories with their grades, without loading their histories."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from splitbrain.reports.model import legacy
+from splitbrain.reports.model.origin import Origin
+
+from ..exit_codes import exit_code_for
+from .file_names import RESULTS, SHRUNK_DIR, TEST
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class SavedRun:
+    """A run that is kept: when it ended is in seconds since 1970. `name` is the one that its `system` declares."""
+
+    directory: Path
+    ended: float
+    system: str
+    seed: int
+    grade: str
+    sentence: str
+    cause: str
+    violation: str
+    bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
+    operations: int = 0
+    name: str = ""
+    failure: str = ""
+    """The name of the failure; "" if the run has not failed."""
+    origin: Origin | None = None
+
+    @property
+    def exit_code(self) -> int:
+        return exit_code_for(self.grade)
+
+
+def list_saved_runs(runs: Path) -> Iterator[SavedRun]:
+    """All runs below the folder, whatever wrote them. One that did not come to results is `interrupted`."""
+    return filter(
+        None, (load_saved_run(path.parent) for path in runs.glob(f"*/*/{TEST}") if path.parent.name != SHRUNK_DIR)
+    )
+
+
+def load_saved_run(directory: Path) -> SavedRun | None:
+    """The run in a directory; None if its test cannot be read."""
+    recorded, results = decoded(directory / TEST, _Recorded), decoded(directory / RESULTS, _Results)
+    if recorded is None:
+        return None
+    ended = (directory / (TEST if results is None else RESULTS)).stat().st_mtime
+    results = results or _Results(_Record("interrupted", "the run did not finish"))
+    test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
+    judged = (record.grade, record.sentence, results.cause, violation)
+    name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
+    failure = (results.violation.name or legacy.name_of_run(results.cause)) if results.violation else ""
+    return SavedRun(
+        directory,
+        ended,
+        test.system,
+        test.seed,
+        *judged,
+        test.bug,
+        test.options,
+        results.operations,
+        name,
+        failure,
+        results.origin,
+    )
+
+
+class _Test(msgspec.Struct):
+    system: str
+    seed: int
+    bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
+
+
+class _Recorded(msgspec.Struct):
+    test: _Test
+
+
+class _Record(msgspec.Struct):
+    grade: str
+    sentence: str
+    facts: tuple[tuple[str, str], ...] = ()
+
+
+class _Violation(msgspec.Struct):
+    sentence: str
+    name: str = ""
+
+
+class _Results(msgspec.Struct):
+    record: _Record
+    cause: str = ""
+    violation: _Violation | None = None
+    origin: Origin | None = None
+    operations: int = 0
+
+
+def decoded(path: Path, kind: type[T]) -> T | None:
+    """The part of a file that is of interest, None if it cannot be read."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=kind)
+    except (OSError, UnicodeError, msgspec.DecodeError):
+        return None

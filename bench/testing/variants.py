@@ -1,0 +1,146 @@
+"""The further runs of a kept test that has passed. A harmless change of a server can make the test miss its bug:
+
+a file is renamed        the site is gone            stop the server at the sites that it has now
+one more random draw     another server leads        let the servers change places
+a longer timeout         a fault ends too early      stretch all times, and take other seeds
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace as changed
+from difflib import get_close_matches
+from itertools import permutations
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.injection.point_kinds import kind_of
+from splitbrain.nemesis.injection.suspension_points import STALL
+from splitbrain.nemesis.planning.planner import stalls_for
+from splitbrain.nemesis.search_tuning import MOST
+
+from ..definition.test import Test
+from ..run import RunResult
+from ..runner.preparation import deploy, resolve
+from ..search.risky_settings import Run, with_aim
+
+STRETCHES: Final = (1, 2, 4)
+"""The factors for the times of a shrunk test. Each also has a seed of its own."""
+NEAREST_SITES: Final = 12
+"""The number of sites that a shrunk test tries in place of one that is gone, those with a similar name first."""
+AIMED_RUNS: Final = 4
+"""The most runs in which an aimed test tries all sites. It ends sooner if a run tries no new one."""
+ALL_ORDERS: Final = 3
+"""So many servers are tried in each order. More are only rotated, which still lets each one be the leader."""
+
+
+def lost_sites(result: RunResult) -> list[str]:
+    """The sites at which the test is meant to stop a server, and at which this run did not."""
+    wanted = [*filter(None, map(_site_of, result.test.schedule if result.test.requests else ()))]
+    wanted += result.plan.blamed
+    return list(Counter(wanted) - Counter(_sites_hit(result)))
+
+
+def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
+    """The runs that stop the server at its present sites, in place of the lost ones."""
+    test = result.test
+    if result.plan.aim is not None:
+        yield from _aimed_anew(test, run)
+        return
+    lost = lost_sites(result)[0]
+    if kind_of(lost) == STALL:  # A fix moves the locks, so threads stand at all points.
+        plan = result.plan
+        stalls = stalls_for(test.timeout)
+        if plan.stalls:
+            stalls = replace(stalls, endings=plan.stalls.endings, after_checkpoints=plan.stalls.after_checkpoints)
+        yield from (
+            run(replace(test, seed=test.seed + more, plan=replace(plan, stalls=stalls))) for more in range(AIMED_RUNS)
+        )
+        return
+    present = sorted({each.type for each in result.moments if each.moment == "point"})
+    for site in get_close_matches(lost, present, NEAREST_SITES, cutoff=0):
+        schedule = (_at_site(each, site) if _site_of(each) == lost else each for each in test.schedule)
+        yield run(replace(test, schedule=tuple(schedule)))
+
+
+def variants(test: Test) -> Iterator[Test]:
+    """The test with other seeds. A shrunk test also gets other times, and its servers in other places."""
+    if test.trace:  # It names each single event.
+        return
+    for more, factor in enumerate(STRETCHES):
+        seeded = replace(test, seed=test.seed + more)
+        others = _with_other_servers(_stretched(seeded, factor)) if test.requests else [seeded]
+        yield from (each for each in dict.fromkeys(others) if each != test)
+
+
+def _aimed_anew(test: Test, run: Run) -> Iterator[RunResult]:
+    tried: Counter[str] = Counter()
+    for more in range(AIMED_RUNS):
+        anew = with_aim(test, only=(), blamed=(), spared=(), most=MOST, tried=tuple(sorted(tried.items())))
+        result = run(replace(anew, seed=test.seed + more))
+        yield result
+        if tried.keys() >= {*_sites_hit(result)}:
+            return
+        tried.update(_sites_hit(result))
+
+
+def _sites_hit(result: RunResult) -> list[str]:
+    return [each.place.site for each in result.record.effects if each.place]
+
+
+def _site_of(fault: Fault) -> str:
+    return fault.at.type if isinstance(fault.at, Trigger) and fault.at.moment == "point" else ""
+
+
+def _at_site(fault: Fault, site: str) -> Fault:
+    assert isinstance(fault.at, Trigger)
+    return replace(fault, at=replace(fault.at, type=site, n=1))
+
+
+def _stretched(test: Test, factor: int) -> Test:
+    def longer(fault: Fault) -> Fault:
+        at = fault.at * factor if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after * factor)
+        return replace(fault, at=at, lasts=fault.lasts * factor, by=fault.by * factor)
+
+    requests = tuple(
+        changed(each, at=each.at and each.at * factor, timeout=each.timeout and each.timeout * factor)
+        for each in test.requests
+    )
+    schedule = tuple(map(longer, test.schedule))
+    return replace(test, time=test.time * factor, timeout=test.timeout * factor, requests=requests, schedule=schedule)
+
+
+def _with_other_servers(test: Test) -> Iterator[Test]:
+    """The test itself, and its copies in which servers of the same kind have changed places."""
+    yield test
+    groups = deploy(resolve(test)[0], test).groups
+    if len({*groups.values()}) > 1:
+        return
+    places = range(len(groups))
+    rotations = ((*places[first:], *places[:first]) for first in places)
+    _, *orders = permutations(places) if len(places) <= ALL_ORDERS else rotations
+    yield from (_in_order(test, [*groups], order) for order in orders)
+
+
+def _in_order(test: Test, servers: Sequence[str], order: Sequence[int]) -> Test:
+    """Clients get the servers in turn, so they move too: if n1 becomes n3, then c0 becomes c2, and c3 becomes c5."""
+    count = len(servers)
+    threads = [thread - thread % count + order[thread % count] for thread in range(test.clients)]
+    names = {old: servers[new] for old, new in zip(servers, order, strict=True)}
+    names |= {f"c{old}": f"c{new}" for old, new in enumerate(threads)}
+    requests = tuple(changed(each, thread=threads[each.thread or 0]) for each in test.requests)
+    schedule = tuple(_renamed(fault, names) for fault in test.schedule)
+    return replace(test, clients=max(threads) + 1, requests=requests, schedule=schedule)
+
+
+def _renamed(fault: Fault, names: Mapping[str, str]) -> Fault:
+    def selector(text: str) -> str:
+        return re.sub(r"[^\s,>]+", lambda word: names.get(word[0], word[0]), text)
+
+    at, until = (
+        replace(each, node=selector(each.node)) if isinstance(each, Trigger) else each
+        for each in (fault.at, fault.until)
+    )
+    return replace(fault, on=selector(fault.on), at=at, until=until)

@@ -1,0 +1,285 @@
+"""`splitbrain.verify` runs a test inside a test suite, and raises an AssertionError that shows the failure."""
+
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import chain
+from pathlib import Path
+from typing import Final, Unpack
+
+from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.reports.formatting.text import pluralize, printable
+from splitbrain.reports.model.failure import IGNORED_PREFIX, anomaly_of, failure_of
+from splitbrain.reports.model.violation import violation_of
+from splitbrain.reports.terminal.brief import counterexample, failure_facts
+from splitbrain.reports.terminal.event_table import WIDTH
+from splitbrain.reports.terminal.plain import run_lines
+from splitbrain.reports.terminal.verbose import violation_lines
+from splitbrain.support.encoding import for_stdout
+from splitbrain.systems.system import System
+
+from ..checking.grades import CHECK_INTERRUPTED
+from ..date_fallback import with_date_fallback
+from ..definition.test import RunArguments, Test, from_keywords
+from ..investigation import Investigation, NotSaved
+from ..run import Recording, RunResult, run, store
+from ..runner.main_loop import BY_USER
+from ..runner.plan_kind import strategy_name
+from ..runner.replay_command import replay_command
+from ..runtimes.registry import runtime_kind_for
+from ..search.strategies import STRATEGIES
+from ..secondary_failures import may_lack_requests, second_failure_lines
+from ..shrinking.regression_test import subject
+from ..shrinking.shrinker import shrink
+from ..storage.run_directory import REPORT, run_path
+from ..time_budget import TimeBudget
+from ..verdict_guard import VerdictGuard
+from .seeds import CAVEAT, EMPTY, NOTE, InterruptedFailureError, inconclusive
+from .variants import at_present_sites, lost_sites, variants
+
+__unittest = True  # leaves this module out of the tracebacks of unittest
+
+CAMPAIGN: Final = "verify"
+SECONDS: Final = 10.0
+"""How long a smaller case is looked for."""
+ROWS: Final = 21
+"""Number of lines for a failure, so that it fits on a screen with its commands and the lines of pytest."""
+
+
+def verify(
+    system: str | System | Test,
+    *,
+    runs_dir: str | os.PathLike[str] = "runs",
+    kept_for: str = "",
+    **options: Unpack[RunArguments],
+) -> RunResult:
+    """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
+
+    Raises AssertionError if the run fails, cannot be checked, or has no successful operation. The message shows the
+    shrunk failure and the command that reproduces it. Any other inconclusive run raises SkipTest, or passes if you
+    supplied explicit `requests`. Raises UsageError for bad arguments, and ContractError if the system fails to start.
+
+    Args:
+        system: The system to test, or a complete `Test`.
+        runs_dir: The directory in which a failed run is saved.
+        kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, variants
+            of it also run, in case a code change has only moved the bug.
+        options: `mode`, `fail_on`, and the fields of `Test`, such as `seed` or `time`.
+    """
+    __tracebackhide__ = True
+    runs = Path(runs_dir)
+    try:
+        test = _test_of(system, options)
+        result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
+        if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
+            result = _with_variants(result, kept_for)
+    except SplitbrainError as error:
+        raise type(error)(*error.args) from None
+    record = result.record
+    if record.grade == "interrupted":
+        if result.interrupted or record.sentence in (BY_USER, CHECK_INTERRUPTED):
+            raise KeyboardInterrupt(record.sentence)
+        # A limit of the simulator fails this test, but must not end the session.
+        raise AssertionError(for_stdout("\n".join((printable(record.sentence), "", *_again(result)))))
+    if _passes(result):
+        _note_excuses(result)
+        for caveat in record.caveats:
+            sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
+        if record.grade == "unknown":
+            _note(f"the explicit requests were inconclusive: {record.sentence}")
+        return _discarded(result)
+    if record.grade in EMPTY and record.tested and record.tested.succeeded:
+        _discarded(result)
+        raise inconclusive("; ".join((record.sentence, *record.ignored)))
+    lines: list[str] = []
+    with VerdictGuard("its explanation") as aftermath:
+        if result.interrupted:
+            raise KeyboardInterrupt
+        lines = list(_message(result, runs, is_kept_test=bool(kept_for)))
+    kind = InterruptedFailureError if aftermath.interrupted else AssertionError
+    message = "\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result)))
+    raise kind(for_stdout(message))
+
+
+def _passes(result: RunResult) -> bool:
+    """Chosen requests are not expected to test much, and may be too few for a checker."""
+    if "unclear-response" in result.record.doubts:
+        return False
+    if result.grade == "inert" and result.plan.stalls and lost_sites(result):
+        return True  # Its variants decide.
+    return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*EMPTY, "unknown"))
+
+
+def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
+    """The first variant of a kept test that fails, or else the run that has passed. May raise SkipTest."""
+    lost, results = lost_sites(passed), [passed]
+    moved = at_present_sites(passed, _run_variant) if lost else ()
+    for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
+        failure = failure_of(result)
+        is_wrong = failure is not None and (failure.has_key(kept_for) or not may_lack_requests(result))
+        may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
+        if is_wrong or may_be_wrong or result.grade == "interrupted":
+            return result
+        if failure is not None:
+            _note(
+                f"{IGNORED_PREFIX}a variant omits some of the workload's requests, which may explain this: "
+                f"{failure.cause}"
+            )
+        _note_excuses(result)
+        results.append(result)
+    advice = "search again with --until-failure"
+    gone = f"no server reaches {lost[0]!r} anymore" if lost else ""
+    if lost and not any(effect.place for each in results for effect in each.record.effects):
+        raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
+    if (
+        not any(each.record.tested and each.record.tested.succeeded for each in results)
+        and runtime_kind_for(passed.test).costly
+    ):
+        raise inconclusive(f"this test no longer tests anything, because no request succeeds: {advice}")
+    tried = pluralize(len(results) - 1, "variant")
+    if lost:
+        _note(
+            f"the original trigger is no longer tested, because {gone}; {tried} passed; unless your fix removed that "
+            f"code, {advice}"
+        )
+    elif results[1:]:
+        _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {advice}")
+    return passed
+
+
+def _run_variant(test: Test) -> RunResult:
+    """An aimed test may have risky moves, which must be weighed."""
+    strategy = STRATEGIES[strategy_name(test.plan)]
+    if not strategy.has_risky_moves or strategy.search_run is None:
+        return run(test)
+    known: list[RunResult] = []
+    with VerdictGuard("its rerun", lambda: known and known[-1].found_by) as aftermath:
+        strategy.search_run(run, Investigation(), known.append).judge(test)
+    return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
+
+
+def _note_excuses(result: RunResult) -> None:
+    for text in result.record.ignored:
+        _note(text)
+
+
+def _note(text: str) -> None:
+    sys.stdout.write(f"{NOTE}{printable(text)}\n")
+
+
+def _test_of(system: str | System | Test, options: RunArguments) -> Test:
+    if not isinstance(system, Test):
+        return from_keywords(system, options)
+    if options:
+        raise UsageError(f"verify() was given a Test and {', '.join(options)}: pass all options to the Test")
+    return system
+
+
+def _run(test: Test, runs: Path) -> RunResult:
+    """Run the test. Real servers cannot repeat a run, so theirs is recorded while it happens, if that is possible."""
+    if runtime_kind_for(test).repeatable:
+        return run(test)
+    where = run_path(runs, CAMPAIGN, test)
+    try:
+        tempfile.TemporaryFile(dir=next(folder for folder in where.absolute().parents if folder.exists())).close()
+    except OSError:
+        return run(test)
+    return run(test, where)
+
+
+def _discarded(result: RunResult) -> RunResult:
+    """The result of a run that did not fail, whose directory is removed."""
+    if result.directory is None:
+        return result
+    shutil.rmtree(result.directory, ignore_errors=True)
+    return replace(result, directory=None)
+
+
+def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[str]:
+    """The evidence, in the smallest case at hand, and how to go on from there."""
+    if _hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
+        yield from _shown(_discarded(result))
+        return
+    repeats = runtime_kind_for(result.test).repeatable and bool(result.found_by)
+    investigation = Investigation(TimeBudget(wall_seconds=SECONDS))
+    try:
+        kept = _kept(_smaller(result, investigation) if repeats and not _hypothesis() else result, runs, investigation)
+    except RunDirectoryError as error:
+        yield from (*_shown(result), "", f"The run could not be saved: {error}", *_again(result))
+        return
+    if kept.interrupted:
+        raise KeyboardInterrupt
+    yield from (*_shown(kept), "")
+    for other in investigation.other_failures(result, kept.directory):
+        lines = second_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
+        yield from (line.text for line in lines)
+    if not repeats:
+        yield from ("Report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
+        return
+    assert kept.directory is not None
+    yield from ("Reproduce, with a report:", f"  {replay_command(kept.directory)}")
+    if not (is_kept_test or result.test.requests):
+        shrinking = replay_command(kept.directory, "shrink")
+        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
+    if kept.test != result.test:
+        shrunk = f"Shrunk from {len(result.history)} to {pluralize(len(kept.history), 'operation')}."
+        if result.test.plan is None:
+            yield from (f"{shrunk} The original run:", f"  {result.record.command}")
+        else:  # A whole plan is too long for a line.
+            yield shrunk
+
+
+def _again(result: RunResult) -> tuple[str, str]:
+    return f"{result.record.command_label}:", f"  {result.record.command}"
+
+
+def _hypothesis() -> bool:
+    """Whether Hypothesis calls. It shrinks cases itself, for which it has hundreds of them fail; the last is kept."""
+    hypothesis = sys.modules.get("hypothesis")
+    return hypothesis is not None and bool(hypothesis.currently_in_test_context())
+
+
+def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunResult:
+    """The same run in a run directory. Raises RunDirectoryError if that cannot be written."""
+    if result.directory is not None:
+        return result
+    test = result.test
+    where = run_path(runs, CAMPAIGN, test)
+    if runtime_kind_for(test).repeatable and result.grade != "unknown":
+        recording = Recording(result.plan, replay_command(where), anomaly=anomaly_of(result))
+        saved = investigation.save(result, lambda: run(test, where, recording=recording))
+        if not isinstance(saved, NotSaved):
+            return saved
+        result = replace(result, interrupted=saved.interrupted)
+    stored = store(result, where)
+    if stored.directory is None:
+        raise RunDirectoryError(stored.unwritten[-1])
+    return stored
+
+
+def _shown(result: RunResult) -> Iterator[str]:
+    """The failure, shortened if it has more than ROWS lines. The report has what is left out."""
+    record = result.record
+    lines = list(run_lines(record, result.verdicts, result.history))
+    violation = violation_of(result) if len(lines) > ROWS else None
+    if violation is not None:
+        brief = (
+            next(violation_lines(violation)),
+            *counterexample(record, violation, WIDTH),
+            *failure_facts(record, violation),
+        )
+        lines[1:] = (printable(line.text) for line in brief)
+    yield from lines
+
+
+def _smaller(result: RunResult, investigation: Investigation) -> RunResult:
+    """The smallest case that can be had in time: itself if there is none, or somebody chose its operations."""
+    if result.test.requests:
+        return result
+    shrunk = shrink(result, investigation)
+    if shrunk.interrupted:
+        raise KeyboardInterrupt
+    return result if shrunk.result is None else shrunk.result

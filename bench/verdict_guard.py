@@ -1,0 +1,59 @@
+"""Guards the work that follows a failure, such as its story and its shrinking. That work can only add to a verdict."""
+
+import os
+import sys
+from collections.abc import Callable
+from types import TracebackType
+from typing import Final, Self
+
+from splitbrain.errors import SplitbrainError
+
+TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
+"""The environment variable that prints the traceback of an error."""
+
+
+class VerdictGuard:
+    """A block in which Ctrl-C or an error ends only the block, once `has_failed` is true.
+
+    `notes` then say why the `work` was not finished. The caller must show them.
+    """
+
+    def __init__(self, work: str, has_failed: Callable[[], object] = lambda: True) -> None:
+        self.notes: tuple[str, ...] = ()
+        self.interrupted = False
+        self._work = work
+        self._has_failed = has_failed
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> bool:
+        if not isinstance(error, Exception | KeyboardInterrupt) or not self._has_failed():
+            return False
+        self.interrupted = isinstance(error, KeyboardInterrupt)
+        ending = "was interrupted" if self.interrupted else f"did not finish: {_reason(error)}"
+        self.notes += (f"the verdict holds, but {self._work} {ending}",)
+        if not self.interrupted and os.environ.get(TRACEBACK):
+            _print_traceback(error)
+        return True
+
+
+def _reason(error: BaseException) -> str:
+    if isinstance(error, SplitbrainError | OSError):
+        return str(error)
+    from traceback import extract_tb  # It is slow to load.
+
+    frame = extract_tb(error.__traceback__)[-1]
+    location = f"{os.path.basename(frame.filename)}:{frame.lineno} in {frame.name}"
+    return f"internal error: {type(error).__name__}: {error} ({location}; set {TRACEBACK}=1 for the traceback)"
+
+
+def _print_traceback(error: BaseException) -> None:
+    from traceback import format_exception
+
+    from splitbrain.reports.formatting.text import printable
+
+    for line in "".join(format_exception(error)).splitlines():
+        sys.stderr.write(f"{printable(line)}\n")

@@ -1,0 +1,395 @@
+"""Lists the runs of a directory for the browser: those that are kept, and the tests of campaigns as they end."""
+
+import threading
+from collections import Counter, defaultdict
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from pathlib import Path
+from typing import Final, NamedTuple
+from urllib.parse import quote
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.formatting.normalize import normalize_message
+from splitbrain.reports.formatting.text import variant
+from splitbrain.reports.html.campaign_page import FailureGroupRow
+from splitbrain.reports.model import legacy
+from splitbrain.reports.model.origin import Origin
+
+from ..campaign.execution.row import INCONCLUSIVE, ResultRow
+from ..campaign.execution.store import PAGE, ROWS, Labels, read_labels
+from ..campaign.grouping.signature import FailureSignature, is_known
+from ..campaign.grouping.tally import shown_name
+from ..campaign.output.stored_groups import remembered_group, saved_example
+from ..campaign.tracking.failure_db import (
+    CAUSES,
+    FailureDatabase,
+    Summary,
+    TrackedFailure,
+    headline,
+    in_order,
+    read_memory,
+)
+from ..exit_codes import INVALID, VALID, exit_code_for
+from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR, TEST
+from ..storage.saved_runs import SavedRun, load_saved_run
+
+MOST: Final = 50
+"""Maximum number of runs that are listed for one cause, and of causes in one section."""
+
+
+class Kind(NamedTuple):
+    """The tests of a system with the same options that ended in the same way.
+
+    `cause` is the name of their failure, and "" if they passed.
+    """
+
+    system: str
+    options: str
+    cause: str
+    grade: str
+    origin: Origin | None = None
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A run in the list. `path` and `report` are relative to the directory, and "" if the run was not kept."""
+
+    kind: Kind
+    name: str
+    seed: int
+    sentence: str
+    operations: int
+    ended: float
+    command: str = ""
+    path: str = ""
+    report: str = ""
+
+    @property
+    def when(self) -> str:
+        return datetime.fromtimestamp(self.ended).strftime("%Y-%m-%d %H:%M")
+
+
+@dataclass(frozen=True)
+class Group:
+    """The runs of one kind: their number, and some of them. Of failures, the shortest with a report is the first."""
+
+    kind: Kind
+    count: int
+    runs: Sequence[Entry]
+    known: bool = False
+
+    @property
+    def failed(self) -> bool:
+        return exit_code_for(self.kind.grade) == INVALID
+
+    @property
+    def passed(self) -> bool:
+        return exit_code_for(self.kind.grade) == VALID
+
+
+@dataclass(frozen=True)
+class Section:
+    """The runs of one campaign, or, without a `name`, all runs outside of campaigns. Failures come first.
+
+    A campaign has an `outcome` if a history shows it, and otherwise its own `failures`.
+    """
+
+    name: str
+    page: str
+    ended: float
+    groups: Sequence[Group]
+    labels: Labels = field(default_factory=Labels)
+    outcome: str = ""
+    failures: Sequence[FailureGroupRow] = ()
+
+    def name_of(self, system: str) -> str:
+        return shown_name(system, self.labels.names)
+
+    @property
+    def known(self) -> int:
+        return sum(group.count for group in self.groups if group.known)
+
+    @property
+    def total(self) -> int:
+        return sum(group.count for group in self.groups)
+
+    @property
+    def failed(self) -> int:
+        return sum(group.count for group in self.groups if group.failed and not group.known)
+
+    @property
+    def passed(self) -> int:
+        return sum(group.count for group in self.groups if group.passed)
+
+    @property
+    def counts(self) -> str:
+        """Such as `680 passed, 2 failed, 3 inconclusive`."""
+        counts = {"passed": self.passed, "failed": self.failed, "known": self.known}
+        counts["inconclusive"] = self.total - sum(counts.values())
+        return ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no runs"
+
+    @property
+    def runs(self) -> list[Entry]:
+        return [run for group in self.groups for run in group.runs]
+
+    def runs_like(self, kind: Kind) -> int:
+        """The number of runs with the system and options of this kind, whatever their verdict."""
+        same_system = (group for group in self.groups if group.kind.system == kind.system)
+        return sum(group.count for group in same_system if group.kind.options == kind.options)
+
+
+@dataclass(frozen=True)
+class History:
+    """The failure groups of all campaigns with one name. `page` is the path of the `newest` campaign's page."""
+
+    name: str
+    newest: Summary
+    page: str
+    groups: Sequence[FailureGroupRow]
+
+
+@dataclass
+class Campaign:
+    """The tests of a campaign, as far as its results have been read: up to the byte `offset`."""
+
+    name: str
+    created: float
+    labels: Labels
+    page: str = ""
+    memory: FailureDatabase | None = None
+    offset: int = 0
+    counts: Counter[Kind] = field(default_factory=Counter)
+    entries: list[Entry] = field(default_factory=list)
+    known: set[Kind] = field(default_factory=set)
+
+    def section(self, kept: Sequence[Entry]) -> Section:
+        """The tests so far, with the runs that were kept of them."""
+        # Earlier versions stored no options with the results, so a run takes the kind that its test has there.
+        kinds = {kind._replace(options=""): kind for kind in self.counts}
+        kept = [
+            each
+            if each.kind in self.counts
+            else replace(each, kind=kinds.get(each.kind._replace(options=""), each.kind))
+            for each in kept
+        ]
+        known = {(each.kind, each.seed, each.operations) for each in kept}
+        entries = kept + [  # The first format of results has 0 for the number of operations.
+            each for each in self.entries if known.isdisjoint((each.kind, each.seed, n) for n in (each.operations, 0))
+        ]
+        ended = max((each.ended for each in entries), default=self.created)
+        return Section(self.name, self.page, ended, _groups(self.counts, entries, self.known), self.labels)
+
+    def read(self, path: Path) -> None:
+        """Read the lines that were completed since the last call."""
+        with path.open("rb") as file:
+            file.seek(self.offset)
+            while (line := file.readline()).endswith(b"\n"):
+                self.offset += len(line)
+                with suppress(msgspec.DecodeError, UnicodeError):
+                    row = msgspec.json.decode(line, type=ResultRow)
+                    kind = Kind(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
+                    self.counts[kind] += 1
+                    if self.counts[kind] == 1 and not row.passed and self._is_known(row):
+                        self.known.add(kind)
+                    if self.counts[kind] <= MOST and not row.passed:
+                        ended = (row.started or self.created) + row.seconds
+                        self.entries.append(
+                            Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command)
+                        )
+
+    def _is_known(self, row: ResultRow) -> bool:
+        systems = (row.system, self.labels.names.get(row.system, row.system))
+        return is_known(FailureSignature.of(row), row.name, systems, self.labels.known)
+
+
+class RunIndex:
+    """The runs in a directory. A file is read again only when it has changed."""
+
+    def __init__(self, directory: Path) -> None:
+        self._name = str(directory)
+        self._root = directory.resolve()
+        self._lock = threading.Lock()
+        self._campaigns: dict[Path, Campaign] = {}
+        self._memories: dict[Path, tuple[int, FailureDatabase | None]] = {}
+        self._kept: dict[Path, tuple[int, SavedRun | None]] = {}
+
+    def find(self, name: str | Path) -> Path | None:
+        """The file or folder of that name; None if it is missing, hidden, or outside, also through a link."""
+        with suppress(OSError, ValueError, RuntimeError):
+            path = (self._root / name).resolve(strict=True)
+            hidden = any(part.startswith(".") for part in path.relative_to(self._root).parts)
+            return path if not hidden and (path.is_file() or path.is_dir()) else None
+        return None
+
+    def listing(self, system: str, cause: str) -> dict[str, object]:
+        """The values of the page that lists the runs with this system and cause; "" matches all."""
+
+        def is_chosen(kind: Kind) -> bool:
+            return system in ("", kind.system) and cause in ("", kind.cause)
+
+        def has_chosen(each: TrackedFailure) -> bool:
+            return any(is_chosen(Kind(each.system, "", example.name, "")) for example in each.examples)
+
+        with self._lock:
+            kept: defaultdict[Path, list[Entry]] = defaultdict(list)
+            for folder, entry in self._read_runs():
+                kept[folder.parent].append(entry)
+            campaigns = dict(self._read_campaigns())
+            memories = _newest_memories(campaigns)
+            outcomes = {
+                folder.with_name(night.directory): night.outcome
+                for folder, each in memories.items()
+                for night in each.nights
+            }
+            whole = [
+                replace(each.section(kept.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
+                for folder, each in campaigns.items()
+            ]
+            names = {run.system: run.name for _, run in self._kept.values() if run is not None}
+        # A test of pytest finds a system under another module than a campaign does. It is one system all the same.
+        systems = {each.name_of(group.kind.system): group.kind.system for each in whole for group in each.groups}
+        for module, name in sorted(names.items()):
+            systems.setdefault(name, module)
+        alone = [
+            replace(entry, kind=entry.kind._replace(system=systems[names[entry.kind.system]]))
+            for entries in kept.values()
+            for entry in entries
+        ]
+        if alone:
+            groups = _groups(Counter(entry.kind for entry in alone), alone)
+            labels = Labels(names={module: name for name, module in systems.items()})
+            whole.append(Section("", "", max(entry.ended for entry in alone), groups, labels))
+        listed = (run for section in whole for run in section.runs if system in ("", run.kind.system))
+        causes = {cause: cause} | {run.kind.cause: run.name for run in listed}
+        sections = [self._filtered(each, [group for group in each.groups if is_chosen(group.kind)]) for each in whole]
+        sections = [each for each in sections if each.groups or not (system or cause)]
+        histories = [
+            self._history(folder, memory, chosen)
+            for folder, memory in memories.items()
+            if (chosen := [*filter(has_chosen, memory.causes)]) or not (system or cause)
+        ]
+        others = sorted(
+            (each for each in sections if not each.outcome), key=lambda each: (not each.failed, -each.ended)
+        )
+        return {
+            "directory": self._name,
+            "histories": histories,
+            "headline": headline(sum((memory.counts for memory in memories.values()), Counter())),
+            "sections": others,
+            "nights": sorted((each for each in sections if each.outcome), key=lambda each: -each.ended),
+            "systems": {
+                kind.system: each.name_of(kind.system) for each in whole for kind in (g.kind for g in each.groups)
+            },
+            "causes": {key: name for key, name in sorted(causes.items()) if key},
+            "system": system,
+            "cause": cause,
+            "total": sum(each.total for each in others),
+            "failed": sum(each.failed for each in others),
+            "most": MOST,
+        }
+
+    def _filtered(self, section: Section, groups: Sequence[Group]) -> Section:
+        """The section with only these groups. Failure rates still refer to all of its runs."""
+        failed = (each for each in groups if not (section.outcome or each.passed or each.kind.grade in INCONCLUSIVE))
+        return replace(section, groups=groups, failures=[self._failure(section, each) for each in failed if each.runs])
+
+    def _failure(self, section: Section, group: Group) -> FailureGroupRow:
+        first = group.runs[0]
+        report = self.find(first.report) if first.report else None
+        example = saved_example(report)
+        return FailureGroupRow(
+            status="known" if group.known else group.kind.grade,
+            tone="dim" if group.known else "bad" if group.failed else "unsure",
+            name=first.name,
+            summary=example.summary or first.sentence,
+            system=section.name_of(group.kind.system),
+            options=group.kind.options,
+            failures=group.count,
+            runs=section.runs_like(group.kind) if section.name else None,  # Multi-seed runs save only failures.
+            required_faults=example.required_faults,
+            report=self._url(report),
+            commands=[("Reproduce", first.command)] if first.command else [],
+            examples=[(first.seed, self._url(report))],
+        )
+
+    def _history(self, folder: Path, memory: FailureDatabase, causes: Sequence[TrackedFailure]) -> History:
+        groups = []
+        for cause in in_order(each for each in causes if each.failed):
+            saved = cause.examples[0].directory
+            report = self.find(folder.parent / saved / REPORT) if saved else None
+            groups.append(remembered_group(cause, memory, saved_example(report), self._url(report)))
+        name = memory.name or memory.nights[0].directory
+        return History(name, memory.nights[-1], self._relative(folder / PAGE), groups)
+
+    def _url(self, path: Path | None) -> str:
+        return f"/files/{quote(self._relative(path))}" if path else ""
+
+    def _read_memory(self, folder: Path) -> FailureDatabase | None:
+        """None if the campaign has not ended, or its file cannot be read."""
+        if (path := self.find(folder / CAUSES)) is None:
+            return None
+        changed = path.stat().st_mtime_ns
+        if folder not in self._memories or self._memories[folder][0] != changed:
+            self._memories[folder] = changed, None
+            with suppress(RunDirectoryError):
+                self._memories[folder] = changed, read_memory(folder)
+        return self._memories[folder][1]
+
+    def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
+        for folder in self._folders(CAMPAIGN, ("", "*/")):
+            with suppress(OSError):  # it was removed meanwhile
+                created, campaign = (folder / CAMPAIGN).stat().st_mtime, self._campaigns.get(folder)
+                if campaign is None or campaign.created != created:
+                    campaign = self._campaigns[folder] = Campaign(folder.name, created, read_labels(folder))
+                if rows := self.find(folder / ROWS):
+                    campaign.read(rows)
+                campaign.page = self._relative(folder / PAGE)
+                campaign.memory = self._read_memory(folder)
+                yield folder, campaign
+
+    def _read_runs(self) -> Iterator[tuple[Path, Entry]]:
+        for folder in self._folders(TEST, ("", "*/", "*/*/")):
+            results = self.find(folder / RESULTS)
+            if folder.name == SHRUNK_DIR or (results is None and (folder / RESULTS).exists()):
+                continue
+            with suppress(OSError):
+                changed = (results or folder / TEST).stat().st_mtime_ns
+                if folder not in self._kept or self._kept[folder][0] != changed:
+                    self._kept[folder] = changed, load_saved_run(folder)
+                if (run := self._kept[folder][1]) is not None:
+                    cause = run.cause or ("" if run.exit_code == VALID else normalize_message(run.sentence))
+                    name = run.failure or legacy.name_of(cause, ())
+                    kind = Kind(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
+                    entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
+                    yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
+
+    def _folders(self, file: str, depths: tuple[str, ...]) -> set[Path]:
+        found = (self.find(path) for depth in depths for path in self._root.glob(depth + file))
+        return {path.parent for path in found if path is not None and path.name == file and str(path).isprintable()}
+
+    def _relative(self, path: Path) -> str:
+        return path.relative_to(self._root).as_posix() if path.exists() else ""
+
+
+def _newest_memories(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
+    """For each name, the folder of the last campaign that has ended, and its memory. Those with failures come first."""
+    newest = {}
+    for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
+        if memory := campaigns[folder].memory:
+            newest[folder.parent, memory.name] = folder, memory
+    return dict(sorted(newest.values(), key=lambda each: not each[1].is_failing))
+
+
+def _groups(counts: Counter[Kind], entries: Iterable[Entry], known: Container[Kind] = ()) -> list[Group]:
+    """A group for each kind: failures first, known and valid runs last, and the frequent before the rare."""
+    runs: defaultdict[Kind, list[Entry]] = defaultdict(list)
+    for entry in sorted(
+        entries, key=lambda each: (not each.report, bool(each.kind.cause) * each.operations, -each.ended)
+    ):
+        runs[entry.kind].append(entry)
+    groups = (Group(kind, count, runs[kind][:MOST], kind in known) for kind, count in counts.items())
+    return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind[:-1]))

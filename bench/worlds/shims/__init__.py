@@ -1,7 +1,0 @@
-"""The names of bench/worlds/processes/shims/, at the path that released manuals give."""
-
-from ..processes.shims.clock import ClockShim as ClockShim
-from ..processes.shims.disk import DiskShim as DiskShim
-from ..processes.shims.preload import objection as objection
-from ..processes.shims.preload import together as together
-from ..processes.shims.snapshot import Snapshot as Snapshot

@@ -1,1 +1,0 @@
-"""Finds and names the stall points in the code of programs. Start at questions.py."""

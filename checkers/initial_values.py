@@ -1,0 +1,59 @@
+"""Gives first values to checkers that have no model."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import first_of
+from splitbrain.histories.operation import Operation
+
+from .checker import Budget, Checker
+from .models.initial_values import elements
+from .signatures import Signatures, signatures_of
+from .transactions import EVERY
+from .verdict import Verdict
+
+_COLLECTIONS: Final = {"set-full": "add", "converged-set": "add", "total-queue": "enqueue"}
+"""Checkers whose first value is a list, each with the operation that puts an element in."""
+_COUNTERS: Final = ("counter", "converged-counter")
+"""Checkers whose first value is a sum."""
+
+
+def checker_with(checker: Checker, history: History) -> Checker:
+    """The checker for which objects hold `history.initial` at first. Raises UsageError if they cannot."""
+    if checker.name in (*EVERY, "stats", "availability"):
+        return checker  # transactions are read with the first values of their history
+    if checker.name not in (*_COLLECTIONS, *_COUNTERS):
+        raise UsageError(f"the checker {checker.name} does not accept initial values")
+    return _Filled(checker, tuple(_fillers(checker.name, history)))
+
+
+def _fillers(name: str, history: History) -> Iterator[Operation]:
+    """Operations before all others, which leave the first values. They have no number."""
+    for key in history.by_key():
+        value = first_of(history.initial, key)
+        if name in _COUNTERS and type(value) is not int and value is not None:
+            raise UsageError("the initial value of a counter must be an integer")
+        for each in (value or 0,) if name in _COUNTERS else elements(name, value):
+            f = _COLLECTIONS.get(name, "add")
+            yield Operation(index=-1, process=-1, f=f, key=key, input=each, outcome="ok", call=-2, return_=-1)
+
+
+class _Filled(Struct, frozen=True):
+    """A checker that sees the operations `first` before those of the history."""
+
+    checker: Checker
+    first: tuple[Operation, ...]
+
+    @property
+    def name(self) -> str:
+        return self.checker.name
+
+    def signatures(self, history: History) -> Signatures | None:
+        return signatures_of(self.checker, history)
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        return self.checker.check(history.with_operations((*self.first, *history)), budget)

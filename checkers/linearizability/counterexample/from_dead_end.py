@@ -1,0 +1,99 @@
+"""A counterexample for any model, from the point where the search got stuck. It needs none of the model's hints."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+
+from ...models.model import UNNAMED, Model
+from ...verdict import Evidence, PossibleState, StuckPoint
+from ..engines.engine import EngineResult
+from ..partial_linearization.dead_end import DeadEnd, Refusal, return_of
+from ..partial_linearization.find import Order, longest_order
+from ..partial_linearization.state_text import expected_text, state_text
+from ..remaining_budget import Deadline
+from .allowed_responses import allowed_answers
+from .find import SMALL, evidence_for
+from .naming import MANY
+
+SHORT, LONG = 14, 40
+"""A proof with more operations is explained by the dead end: SHORT if its anomaly has no name, else LONG."""
+
+STATES: Final = 4
+OPERATIONS: Final = 8
+"""How many states and operations are shown."""
+
+
+def counterexample(
+    model: Model,
+    operations: Sequence[Operation],
+    result: EngineResult,
+    culprit: Operation | None,
+    clock: Deadline,
+    overall: Deadline,
+) -> Evidence | None:
+    """A short proof that an object is not linearizable, or else the dead end of its search.
+
+    `clock` limits the search for a proof. The dead end may use the time of `overall`.
+    """
+    has_hints = model.observes is not Model.observes or model.is_reset is not Model.is_reset or model.among
+    may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL
+    proof = evidence_for(model, operations, result, culprit, clock) if may_be_short else None
+    if proof and len(proof.operations) <= (SHORT if proof.anomaly == UNNAMED else LONG):
+        return proof
+    if result.conflict is not None and len(result.conflict.operations) <= SHORT and culprit and not proof:
+        shown = tuple(sorted(result.conflict.operations, key=lambda each: each.index))
+        last = max(shown, key=lambda each: each.return_ or 0)
+        return Evidence(last.key, shown, result.conflict.anomaly, last.index, is_proof=False)
+    if overall.spent():
+        return proof
+    suspect = next(each for each in operations if each.index == proof.culprit) if proof else culprit
+    try:
+        order = longest_order(model, operations, overall, suspect, partial=result.partial)
+    except Exception:  # A user's model meets states here that the verdict did not need.
+        if model.is_own:
+            return proof
+        raise
+    if order is None or order.dead_end is None:
+        return proof
+    wrong, stuck = order.dead_end.operation, _stuck_point(model, order, order.dead_end)
+    if proof and (proof.anomaly != UNNAMED or len(proof.operations) <= LONG) and proof.culprit == wrong.index:
+        return replace(proof, stuck=stuck)
+    if proof and proof.anomaly != UNNAMED:
+        return proof
+    begun = [each for each in operations if each.call < return_of(wrong) and each.outcome != "fail"]
+    return Evidence(
+        wrong.key,
+        stuck.operations,
+        model.anomaly(wrong, begun, operations)[0] if len(operations) <= MANY else UNNAMED,
+        wrong.index,
+        states=tuple(each.state for each in stuck.states),
+        answers=allowed_answers(model, operations, wrong, overall),
+        stuck=stuck,
+        is_proof=False,
+    )
+
+
+def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
+    refusals = end.refusals[:STATES]
+    named = [end.operation, *(each for it in refusals for each in (it.left_by, it.displaces) if each is not None)]
+    shown = {each.index: each for each in named}
+    for point in reversed(order.points):
+        if len(shown) < OPERATIONS and point.before != point.after:
+            shown.setdefault(point.operation.index, point.operation)
+    return StuckPoint(
+        linearized=len(order.operations),
+        states=tuple(_possible_state(model, each, end.operation) for each in refusals),
+        operations=tuple(shown[index] for index in sorted(shown)),
+        order=[each.index for each in order.operations],
+    )
+
+
+def _possible_state(model: Model, refusal: Refusal, wrong: Operation) -> PossibleState:
+    return PossibleState(
+        state=state_text(model, refusal.state),
+        produced_by=None if refusal.left_by is None else refusal.left_by.index,
+        expected="" if refusal.displaces else expected_text(model, refusal.state, wrong),
+        excludes=None if refusal.displaces is None else refusal.displaces.index,
+    )

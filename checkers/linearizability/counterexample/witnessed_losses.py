@@ -1,0 +1,161 @@
+"""Looks for a lost write behind a stale read, because the first counterexample need not be the most serious one.
+
+The *witness* of a loss is a later update that builds on the old value, while the lost value is never seen again:
+
+    write 1, write 2, cas 1 → 3                     the write of 2 is lost
+    append a, append b, append c, get → "ac"        the append of b is lost
+"""
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from dataclasses import replace
+from itertools import islice
+from math import inf
+from operator import attrgetter
+from typing import Final
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from ...models.model import ANY, UNNAMED, Model
+from ...models.stale_or_lost import LOST, MAYBE_STALE
+from ...models.step_kinds import kind_of
+from ...verdict import Evidence, weakened
+from ..engines.engine import Conflict, InapplicableError
+from ..engines.specialized.strings import cutter
+from ..prepare import relevant
+from ..remaining_budget import Deadline
+from .find import from_named_conflict
+
+MAX_OPERATIONS: Final = 200_000
+"""In a larger history, creating the `Operation` objects for this search would take longer than the check."""
+MAX_ATTEMPTS: Final = 3
+
+
+def with_loss_first(
+    model: Model, history: History, invalid_keys: Collection[Value], found: Sequence[Evidence], clock: Deadline
+) -> list[Evidence]:
+    """If the first counterexample may be a stale read, put that of a witnessed loss before it."""
+    if not found or found[0].anomaly not in MAYBE_STALE:
+        return [*found]
+    loss = next((each for each in found if each.anomaly == LOST), None) or _search(model, history, invalid_keys, clock)
+    if loss is None:
+        return [*found]
+    return [loss, *(each for each in found if each.key != loss.key)]
+
+
+def evidence_of_loss(
+    model: Model, operations: Sequence[Operation], witnesses: tuple[Operation, ...], clock: Deadline
+) -> Evidence | None:
+    """Return a verified counterexample around a lost write and its witness. `operations` are all those of its key."""
+    model = model.knowing(operations)
+    # Without the other reads, the counterexample cannot turn into that of an unrelated stale read.
+    present = [each for each in relevant(model, operations) if each in witnesses or not model.is_read(each)]
+    found = from_named_conflict(model, operations, present, Conflict(LOST, witnesses), clock)
+    if found is None or found.anomaly not in (*MAYBE_STALE, UNNAMED):
+        return found
+    return replace(found, anomaly=LOST) if any(each.index == found.culprit for each in witnesses) else None
+
+
+def _search(model: Model, history: History, keys: Collection[Value], clock: Deadline) -> Evidence | None:
+    if len(history) > MAX_OPERATIONS:
+        return None
+    if kind_of(model) == "string" and history.counts.get(("append", "ok")):
+        losses = _losses_in_string
+    elif model.access is not None and history.counts.get(("cas", "ok")):
+        losses = _losses_in_register
+    else:
+        return None
+    objects: dict[Value, list[Operation]] = {key: [] for key in keys}
+    for each in history.operations:
+        objects.get(model.partition(each), []).append(each)
+    for operations in objects.values():
+        for witnesses in islice(losses(model, operations, clock), MAX_ATTEMPTS):
+            if evidence := evidence_of_loss(model, operations, witnesses, clock):
+                return evidence
+    return None
+
+
+def _losses_in_register(
+    model: Model, operations: Sequence[Operation], clock: Deadline
+) -> Iterator[tuple[Operation, ...]]:
+    """Yield each acknowledged write, with a later compare-and-set that replaced an older value."""
+    access = model.access
+    assert access is not None
+    completed = [each for each in operations if each.outcome == "ok"]
+    writes = [each for each in completed if access(each).writes is not ANY]
+    readers: defaultdict[Hashable, list[Operation]] = defaultdict(list)
+    for each in completed:
+        readers[access(each).reads].append(each)
+    sources: defaultdict[Hashable, list[Operation]] = defaultdict(list)
+    for each in operations:  # A failed write counts too, because it would be another explanation.
+        sources[access(weakened(each) if each.outcome == "fail" else each).writes].append(each)
+
+    for update in (each for each in writes if access(each).reads is not ANY):
+        if clock.spent():
+            return
+        old = access(update).reads
+        begun = [each for each in sources[old] if each is not update and not update.precedes(each)]
+        if len(begun) == 1:
+            written_by = min(map(_end, (*begun, *readers[old])))
+        else:
+            written_by = max(map(_end, begun), default=-1)
+        for write in reversed(_between(writes, written_by, update)):
+            if all(reader.precedes(update) for reader in readers[access(write).writes]):
+                yield write, update
+                break
+
+
+def _losses_in_string(
+    model: Model, operations: Sequence[Operation], clock: Deadline
+) -> Iterator[tuple[Operation, ...]]:
+    """Yield each acknowledged write, with a read that lacks it and has an append that came after it."""
+    attempts = [each for each in operations if each.f != "get" and each.outcome != "fail"]
+    writers = {str(each.input): each for each in attempts}
+    if len(writers) < len(attempts) or "" in writers:
+        return
+    try:
+        cut, _ = cutter(writers)
+    except InapplicableError:
+        return
+    writes = [each for each in attempts if each.outcome == "ok"]
+    reads = [each for each in operations if each.f != "put" and isinstance(each.output, str)]
+    first_reader: dict[str, Operation] = {}
+    last_reader: dict[str, Operation] = {}
+    for read in sorted(reads, key=_end):
+        if clock.spent():
+            return
+        for part in cut(str(read.output)) or ():
+            first_reader.setdefault(part, read)
+            last_reader[part] = read
+
+    for read in reads:
+        if clock.spent():
+            return
+        parts = cut(str(read.output))
+        if not parts or writers[parts[-1]].f != "append":
+            continue
+        base = writers[parts[0]]
+        written_by = min(_end(base), _end(first_reader[parts[0]])) if base.f == "put" else -1
+        newest = max((writers[part] for part in parts), key=attrgetter("call"))
+        for write in _between(writes, written_by, read):
+            reader = last_reader.get(str(write.input))
+            if reader is not None and not reader.precedes(read):
+                continue
+            # If this read showed an older state, it would be a prefix of the string that had the append.
+            seen = str(reader.output) if reader is not None and write.f == "append" else ""
+            is_fork = seen.startswith(parts[0]) and not seen.startswith(str(read.output))
+            if write.precedes(newest) or is_fork:
+                yield write, read
+                break
+
+
+def _between(writes: Sequence[Operation], start: float, end: Operation) -> list[Operation]:
+    """Return the writes that began after the position `start`, and returned before `end` began."""
+    first, last = (bisect_right(writes, position, key=attrgetter("call")) for position in (start, end.call))
+    return [each for each in writes[first:last] if each.precedes(end)]
+
+
+def _end(operation: Operation) -> float:
+    return inf if operation.return_ is None else operation.return_

@@ -1,0 +1,174 @@
+"""Engines for stacks, priority queues and queues with unique values: they group operations for monitors.py.
+
+A monitor must know the value of each pop. If pops timed out, a search decides which values they took.
+"""
+
+from bisect import bisect_left
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final, TypeAlias
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Operation
+
+from ....models.priority_queues import priority_of, takes_least
+from ....models.values import canonical
+from ....verdict import Validity
+from ..engine import Conflict, EngineResult, InapplicableError, Problem, result_of_order
+from ..meter import LimitReachedError, Limits, Meter, StopReason
+from . import monitors
+from .group_order import by_call
+from .monitors import Element, Monitor, Part
+
+SMALL: Final = 30
+"""A violation with at most this many values is minimized, which takes quadratic time."""
+
+BYTES_PER_DEADLINE: Final = 200
+
+_PUSHES, _POPS = ("push", "enqueue"), ("pop", "dequeue")
+_IN_QUEUES: Final = {"element nobody pushed": "element nobody enqueued", "popped twice": "dequeued twice"}
+
+
+def stacks(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine for stacks."""
+    return _decide(monitors.stack, problem, limits)
+
+
+def priority_queues(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine for priority queues."""
+    monitor = partial(monitors.priority_queue, priority_of, least_first=takes_least(problem.model))
+    return _decide(monitor, problem, limits)
+
+
+def peeked_queues(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine for queues with peeks. queues.py decides the others, and needs no search for their timeouts."""
+    if not any(each.f == "peek" for each in problem.operations):
+        raise InapplicableError("the history has no peeks")
+    result = _decide(monitors.queue, problem, limits)
+    if (conflict := result.conflict) is None:
+        return result
+    return replace(result, conflict=replace(conflict, anomaly=_IN_QUEUES.get(conflict.anomaly, conflict.anomaly)))
+
+
+def _decide(monitor: Monitor, problem: Problem, limits: Limits) -> EngineResult:
+    if problem.model.initial != ():
+        raise InapplicableError("it is not initially empty")
+    whole = _by_value(problem.operations)
+    if isinstance(whole, Conflict):
+        return EngineResult(Validity.INVALID, work=len(problem.operations), conflict=whole)
+    timeouts = by_call(each for each in problem.operations if each.f in _POPS and each.return_ is None)
+    return _Search(monitor, whole, timeouts).run(limits)
+
+
+def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
+    """The operations of each value, or a violation among them. A push that timed out counts if its value was seen."""
+    pushes = [each for each in operations if each.f in _PUSHES]
+    elements = {canonical(each.input): Element(each) for each in pushes}
+    if None in elements or len(elements) < len(pushes):
+        raise InapplicableError("nil is pushed" if None in elements else "a value is pushed twice")
+    empties = []
+    peeks: dict[Hashable, list[Operation]] = {}
+    for operation in by_call(each for each in operations if each.f not in _PUSHES and each.return_ is not None):
+        value = canonical(operation.output)
+        element = elements.get(value)
+        if value is None:
+            empties.append(operation)
+        elif element is None:
+            return Conflict("element nobody pushed", (operation,))
+        elif operation.precedes(element.push):
+            anomaly = "dequeued before it was enqueued" if operation.f == "dequeue" else "seen before it was pushed"
+            return Conflict(anomaly, (operation, element.push))
+        elif operation.f == "peek":
+            if element.pop is not None and element.pop.precedes(operation):
+                return Conflict("stale peek", (element.push, element.pop, operation))
+            peeks.setdefault(value, []).append(operation)
+            element.peeks = peeks[value]
+        elif element.pop is not None:
+            return Conflict("popped twice", (element.push, element.pop, operation))
+        else:
+            element.pop = operation
+    return Part([each for each in elements.values() if each.pop or each.peeks or each.push.outcome == "ok"], empties)
+
+
+_Deadlines: TypeAlias = Mapping[int, int]
+"""`{7: 2}`: the value that operation 7 pushed may be taken by one of the timed-out pops 0, 1 and 2, in call order."""
+
+
+class _Search:
+    """Assigns timed-out pops to values that nobody received. Without such pops, it runs the monitor once.
+
+    A pop that was called earlier can do all that a later one can. So the search begins with no assignment, and each
+    violation tightens the deadline of one of its values. Deadlines can be met if no n values share the first n-1 pops.
+    """
+
+    def __init__(self, monitor: Monitor, whole: Part, timeouts: Sequence[Operation]) -> None:
+        self._monitor, self._whole, self._timeouts = monitor, whole, timeouts
+        self._work = 0
+
+    def run(self, limits: Limits) -> EngineResult:
+        waiting: list[tuple[_Deadlines, Part]] = [({}, Part(()))]
+        seen: set[Hashable] = set()
+        meter = Meter(limits)
+        meter.watch(lambda: len(seen) * len(self._timeouts) * BYTES_PER_DEADLINE)
+        while waiting:
+            deadlines, violation = waiting.pop()
+            if not self._fails(violation, deadlines):
+                found = self._check(self._whole, deadlines)
+                if not isinstance(found, Part):
+                    return result_of_order(self._with_distinct_pops(found), self._work)
+                violation = self._minimized(found, deadlines)
+                if self._fails(violation, self._earliest(violation)):
+                    return EngineResult(Validity.INVALID, work=self._work, conflict=_conflict(violation))
+            for tighter in self._tightened(violation, deadlines):
+                if (key := frozenset(tighter.items())) not in seen:
+                    seen.add(key)
+                    waiting.append((tighter, violation))
+            meter.look()
+            if limits.configurations is not None and self._work > limits.configurations:
+                raise LimitReachedError(StopReason.CONFIGURATIONS)
+        return EngineResult(Validity.INVALID, work=self._work)
+
+    def _check(self, part: Part, deadlines: _Deadlines) -> list[Operation] | Part:
+        self._work += len(part.elements) + len(part.empties)
+        pops = {push: self._timeouts[deadline] for push, deadline in deadlines.items()}
+        elements = [replace(it, pop=pops[it.push.index]) if it.push.index in pops else it for it in part.elements]
+        return self._monitor(Part(elements, part.empties))
+
+    def _fails(self, part: Part, deadlines: _Deadlines) -> bool:
+        return isinstance(self._check(part, deadlines), Part)
+
+    def _minimized(self, violation: Part, deadlines: _Deadlines) -> Part:
+        """The values that the violation needs, without their assigned pops."""
+        elements = [replace(it, pop=None) if it.push.index in deadlines else it for it in violation.elements]
+        for element in elements if len(elements) <= SMALL else ():
+            others = [each for each in elements if each is not element]
+            if self._fails(Part(others, violation.empties), deadlines):
+                elements = others
+        return Part(elements, violation.empties)
+
+    def _earliest(self, part: Part) -> _Deadlines:
+        """The most permissive deadlines: the first timed-out pop takes every value that nobody received."""
+        return {each.push.index: 0 for each in part.elements if each.pop is None and self._timeouts}
+
+    def _tightened(self, violation: Part, deadlines: _Deadlines) -> Iterator[_Deadlines]:
+        """For each value, its next deadline that could resolve the violation if all other values left early."""
+        earliest = self._earliest(violation)
+
+        def fails_with(push: int, deadline: int) -> bool:
+            return self._fails(violation, {**earliest, push: deadline})
+
+        for push in earliest:
+            earlier = range(deadlines.get(push, len(self._timeouts)))
+            tighter = {**deadlines, push: bisect_left(earlier, True, key=partial(fails_with, push)) - 1}
+            if all(deadline >= rank for rank, deadline in enumerate(sorted(tighter.values()))):
+                yield tighter
+
+    def _with_distinct_pops(self, order: Sequence[Operation]) -> list[Operation]:
+        """Values with equal deadlines share a pop in the monitor's order. Hand out the pops in call order instead."""
+        unused = iter(self._timeouts)
+        return [next(unused) if each.return_ is None and each.f in _POPS else each for each in order]
+
+
+def _conflict(violation: Part) -> Conflict:
+    return Conflict("found empty, yet was not" if violation.empties else "out of order", violation.operations)

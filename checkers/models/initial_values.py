@@ -1,0 +1,137 @@
+"""Gives first values to models: one for all keys, or one for each, as in `register:{"x": 5, "y": 6}`."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import as_json, first_of, of_keys
+from splitbrain.histories.operation import Operation, Value
+
+from .catalogue import by_name
+from .model import Adapted, Model, State, Step, unnamed
+from .multi_register import steps
+from .operation_names import functions, map_operations, outputs_of, renamed
+from .registers import as_cas
+from .values import canonical, same
+
+_NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "objects", "bank")
+"""Models that take first values after their name."""
+OF_VALUES: Final = ("register", "cas-register", "rmw-register", "kv")
+"""Those of them in which a missing key reads as the first value."""
+_COLLECTIONS: Final = {
+    "set": "add",
+    "queue": "enqueue",
+    "unordered-queue": "enqueue",
+    "stack": "push",
+    "priority-queue": "push",
+}
+"""Models whose first value is a list, each with the operation that puts an element in."""
+
+_UNTOUCHED: Final = frozenset({"first value"})
+"""The state of a key that holds its first value. A model has one initial state, so `step` looks up the value."""
+
+
+def model_with(model: Model, history: History) -> Model:
+    """The model in which objects hold `history.initial` at first. Raises UsageError if they cannot."""
+    kind, _, said = model.name.partition(":")
+    initial, text = history.initial, as_json(history.initial)
+    each = of_keys(initial)
+    if kind in _NAMED and said in ("", "overdraft", text):
+        found = by_name(f"{kind}:{text}{',overdraft' if said == 'overdraft' else ''}")
+        may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
+        return with_missing_keys(found, initial) if may_be_missing and each is None and not said else found
+    if kind in _NAMED:
+        raise UsageError(f"the model {model.name} already has different initial values: specify them only once")
+    if kind == "multi-register":
+        keys = {canonical(key): key for operation in history for _, key, _ in steps(operation)}.values()
+        held = ((key, value) for key in sorted(keys, key=repr) if (value := first_of(initial, key)) is not None)
+        return replace(model, name=f"{kind} holding {text}", initial=tuple(held))
+    if kind == "transactions" and each is None:
+        from .transactions import transactions
+
+        return transactions(initial)
+    if kind not in _COLLECTIONS:
+        raise UsageError(f"the model {model.name} does not accept these initial values")
+    # The hints of a collection take for granted that some operation has put each element in.
+    plain = replace(
+        model, name=f"{model.name} holding {text}", observes=lambda *_: True, marks=Model.marks, narrowed=None
+    )
+    if each is None:
+        return replace(plain, initial=_filled(model, initial))
+    return _with_states(plain, {key: _filled(model, value) for key, value in each.items()})
+
+
+def with_missing_keys(model: Model, initial: Value) -> Model:
+    """The model in which a delete leaves nothing. By itself, `kv:5` takes a missing key for one that holds 5."""
+
+    def adapt(own: Model, history: History) -> Adapted:
+        if "append" in functions(history):
+            return _store(own, history, dict.fromkeys((str(each.key) for each in history), initial))
+        found = outputs_of(history, "get") | outputs_of(history, "read")
+        nothing = "" if model.name.startswith("kv") and "" in found and None not in found else None
+        write = "put" if "put" in model.functions else "write"
+
+        def worded(each: Operation) -> Operation:
+            if each.f == "delete":
+                return structs.replace(each, f=write, input=nothing, output=None)
+            return as_cas(each, nothing) if each.f == "create" else each
+
+        return model.adapt(own, map_operations(history, worded))
+
+    return replace(model, adapt=adapt)
+
+
+def elements(name: str, value: Value) -> tuple[Value, ...]:
+    """The elements of the first value of a collection. Raises UsageError if it is no list."""
+    if value is not None and (not isinstance(value, tuple) or None in value):
+        raise UsageError(f"the initial value of a {name} must be a list of elements, as in [1,2]")
+    return value or ()
+
+
+def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
+    """The model that `make(value)` gives, with these first values. Other keys begin as those of `make()` do."""
+    plain = make()
+    if plain.name == "kv":
+        return replace(plain, adapt=lambda model, history: _store(model, history, first))
+    model = _with_states(plain, {key: make(value).initial for key, value in first.items()})
+    return replace(model, adapt=lambda model, history: Adapted(model, plain.adapt(plain, history).history))
+
+
+def _filled(model: Model, value: Value) -> State:
+    """The state of a collection into which these elements were put, one after the other."""
+    kind, state = model.name.partition(":")[0], model.initial
+    for element in elements(kind, value):
+        (state,) = model.after(state, Operation(process=0, f=_COLLECTIONS[kind], input=element, call=0))
+    return state
+
+
+def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
+    from .key_values import NOTHING
+    from .store import store
+
+    plain = replace(store(NOTHING, lists=tuple in map(type, first.values())), name=model.name)
+    states = {key: (value,) for key, value in first.items() if value is not None}
+    return Adapted(_with_states(plain, states), renamed(history, {"read": "get", "write": "put"}))
+
+
+def _with_states(model: Model, states: Mapping[str, State]) -> Model:
+    def step(state: State, operation: Operation) -> tuple[Step, ...]:
+        first = states.get(str(operation.key), model.initial)
+        allowed = model.step(first if state == _UNTOUCHED else state, operation)
+        return tuple((output, _UNTOUCHED if same(after, first) else after) for output, after in allowed)
+
+    return replace(
+        model,
+        initial=_UNTOUCHED,
+        step=step,
+        access=None,
+        among=None if model.specialised else model.among,
+        specialised=None,
+        beside=lambda operation: (operation.key, model.beside(operation)),
+        anomaly=unnamed,
+        describe_state=lambda state: "its initial value" if state == _UNTOUCHED else model.describe_state(state),
+    )

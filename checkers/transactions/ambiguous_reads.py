@@ -1,0 +1,87 @@
+"""Tries the writers that open reads may have seen, for levels that have no search of their own."""
+
+from array import array
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from functools import cache
+from itertools import product
+from math import prod
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.transactions.columns import Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL, AmbiguousRead
+
+from ..models.values import canonical
+from .anomalies import Anomaly, flattened
+
+CASES: Final = 500
+STEPS: Final = 300_000
+"""How many cases are tried at most, and how many steps they may have together. The first is always tried."""
+
+
+class Cases:
+    """The ways to give each open read one writer. They are `complete` if iterating yields all of them.
+
+    If there are too many, each case differs from the last in one read, which `avoid` chooses.
+    """
+
+    def __init__(self, given: Transactions) -> None:
+        self.given = given
+        self.limit = max(1, min(CASES, STEPS // len(given.key)))
+        self.keys = {(t, read): given.key[step] for t, step, read in given.open}
+        self.writers = {each: self._likeliest(*each) for each in self.keys}
+        self.complete = len(self.keys) <= self.limit and prod(map(len, self.writers.values())) <= self.limit
+        self.changes: Counter[tuple[int, AmbiguousRead]] = Counter()
+
+    def __iter__(self) -> Iterator[Transactions]:
+        """The transactions without open reads, the likeliest case first."""
+        if self.complete:
+            for writers in product(*self.writers.values()):
+                yield self._closed(dict(zip(self.writers, writers, strict=True)))
+            return
+        for number in range(self.limit):
+            if self.changes.total() < number:  # nothing was left to change
+                return
+            yield self._closed({read: some[self.changes[read] % len(some)] for read, some in self.writers.items()})
+
+    def avoid(self, anomaly: Anomaly) -> None:
+        """Give the next writer to an open read that takes part in the anomaly."""
+        reasons = [*flattened(anomaly.reasons)]
+        readers = {anomaly.reader, *(t for each in reasons for t in (each.before, each.after, each.witness))}
+        keys = {anomaly.key, *(each.key for each in reasons)}
+        reads = (each for each, k in self.keys.items() if each[0] in readers and self.given.key_named(k) in keys)
+        if left := [each for each in reads if self.changes[each] < len(self.writers[each])]:
+            self.changes[min(left, key=self.changes.__getitem__)] += 1
+
+    def _likeliest(self, t: int, read: AmbiguousRead) -> list[int]:
+        """The writers that had returned when the reader was called, the latest first, and then the others."""
+        given = self.given
+
+        def distance(writer: int) -> tuple[int, int]:
+            if writer == INITIAL:
+                return 0, 1
+            return (0, -given.return_[writer]) if given.precedes(writer, t) else (1, given.return_[writer])
+
+        return sorted(read.writers.keys() - {t}, key=distance)
+
+    def _closed(self, chosen: Mapping[tuple[int, AmbiguousRead], int]) -> Transactions:
+        given = self.given
+
+        @cache
+        def places(k: int) -> dict[object, int]:
+            return {canonical(value): at for at, value in enumerate(given.elements_of(k), 1)}
+
+        def value(t: int, read: AmbiguousRead) -> Any:
+            writer = chosen.get((t, read), INITIAL)
+            return None if writer == INITIAL else read.writers[writer]
+
+        def steps_of(t: int) -> list[Any]:
+            steps: Any = given.steps_of(t)
+            return [(*step[:2], value(t, step[2])) if type(step[2]) is AmbiguousRead else step for step in steps]
+
+        place = array("i", given.place)
+        for t, step, read in given.open:
+            place[step] = 0 if chosen[t, read] == INITIAL else places(given.key[step])[canonical(value(t, read))]
+        return replace(given, place=place, steps_of=steps_of, open=())

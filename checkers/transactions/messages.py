@@ -1,0 +1,274 @@
+"""Anomalies as sentences."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import APPEND, LEFT_OUT, OK, READS, Transactions
+from splitbrain.histories.transactions.open_reads import AmbiguousRead, Impossible, Numbered, recorded
+from splitbrain.histories.transactions.problems import Problem
+
+from ..models.values import format_model_value, same
+from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened, is_left_out, last_written
+from .steps import NULL
+
+SHOWN: Final = 6
+"""How many steps of a cycle are told."""
+
+LONGEST: Final = 20
+"""How many steps of one transaction are told."""
+
+FEW: Final = 4
+"""How many transactions are named where a cycle is summed up."""
+
+DELETION: Final = "the deletion"
+
+RIVALS: Final = 3
+"""How many of the writes that would explain an open read are told."""
+
+OF_SEVERAL_STEPS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPLACED)
+"""The problems that a reader can follow only with all steps on the key."""
+
+
+class Explanation:
+    """What an anomaly is, in sentences that call its transactions T1, T2, …: `names` has them in this order.
+
+    Of a long cycle, `shown` has only some reasons, and `left_out` says how many others there are before the last.
+    """
+
+    def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
+        self.given, self.anomaly = given, anomaly
+        reasons = anomaly.reasons
+        self.more_rivals: dict[Reason, int] = {}
+        self.shown = self._abridged(reasons if len(reasons) <= SHOWN + 1 else (*reasons[: SHOWN - 1], reasons[-1]))
+        self.left_out = len(reasons) - len(self.shown)
+        shown = [t for each in (*self.shown, *flattened(self.shown)) for t in (each.before, each.after)]
+        shown = shown if reasons else [*anomaly.transactions]
+        witnesses = [each.witness for each in flattened(self.shown) if each.witness >= 0]
+        seen = [reader for t, reader in anomaly.seen if t in shown]
+        self.names = {t: f"T{number}" for number, t in enumerate(dict.fromkeys((*shown, *witnesses, *seen)), 1)}
+
+    def _abridged(self, reasons: Sequence[Reason]) -> tuple[Reason, ...]:
+        found = []
+        for each in reasons:
+            rivals = tuple(map(self._abridged, each.rivals[:RIVALS]))
+            found.append(replace(each, via=self._abridged(each.via), rivals=rivals))
+            self.more_rivals[found[-1]] = len(each.rivals) - len(rivals)
+        return tuple(found)
+
+    @property
+    def summary(self) -> str:
+        """The anomaly in one sentence, without its end."""
+        if self.anomaly.problem is not None:
+            return self._problem()
+        if self.anomaly.tangle:
+            return f"no order of {_listed([*self.names.values()])} explains their reads"
+        count = len(self.anomaly.reasons)
+        if count > FEW:
+            return f"{count:,} transactions form a dependency cycle"
+        first, *others = [self.names[each.before] for each in self.anomaly.reasons]
+        return f"{first} comes before {', which comes before '.join((*others, first))}"
+
+    def steps(self) -> Iterator[str]:
+        """Why that is so: a sentence for each step of the cycle, then the proofs of what these sentences claim."""
+        if self.anomaly.tangle:
+            yield from map(self._done, self.names)
+        elif self.anomaly.problem in OF_SEVERAL_STEPS:
+            yield from (self._done(t, (self.anomaly.key,)) for t in self.names)
+        lines = [*map(self._line, self.shown)]
+        if len(lines) > 1:
+            lines[-1] = f"But {lines[-1]}"
+        if self.left_out:
+            lines.insert(-1, f"{self.left_out:,} more steps are not shown.")
+        yield from lines
+        for claim, (first, *more) in self._proofs().items():
+            yield f"Why {claim}:" if more else f"Why {claim}: {first}"
+            yield from (f"  {line}" for line in (first, *more) if more)
+        for t, reader in self.anomaly.seen:
+            if t in self.names:
+                yield f"{self.names[t]} got no response, but took effect because {self.names[reader]} read from it."
+        if (cases := self.anomaly.cases) > 1:
+            yield f"Several writes would explain some reads. This is one of {cases} cases, and all violate the level."
+
+    def who(self) -> str:
+        """Which operations the transactions are."""
+        named = (
+            f"{name} is operation {self.given.rows[t]}, process {self.given.process[t]}"
+            for t, name in self.names.items()
+        )
+        return f"{'; '.join(named)}."
+
+    def _line(self, reason: Reason) -> str:
+        return f"{self._because(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
+
+    def _proofs(self) -> dict[str, list[str]]:
+        """For each claim that no single step shows, the sentences that prove it."""
+        proofs: dict[str, list[str]] = {}
+        for reason in (queue := [*self.shown]):  # which grows
+            if reason.via and (claim := self._claim(reason)) not in proofs:
+                proofs[claim] = [*map(self._line, reason.via)]
+                queue += reason.via
+            if reason.rivals and (claim := self._claim(reason)) not in proofs:
+                proofs[claim] = [*self._rivals(reason)]
+                queue += [each for path in reason.rivals for each in path]
+        return proofs
+
+    def _rivals(self, reason: Reason) -> Iterator[str]:
+        """Sentences that rule out each later write which would explain an open read."""
+        for path in reason.rivals:
+            is_late = path[0].before == reason.before
+            rival = path[-1].after if is_late else path[0].before
+            when = f"too late for {self.names[reason.before]}" if is_late else f"before {self.names[reason.after]}"
+            yield f"{self._write(rival, reason.key, last_written(self.given, rival, reason.key))}, but {when}:"
+            yield from (f"  {self._line(each)}" for each in path)
+        if more := self.more_rivals[reason]:
+            yield f"{more:,} more such writes are too early or too late as well."
+
+    def _claim(self, reason: Reason) -> str:
+        """The claim that the reasons `via` prove."""
+        if reason.rivals:
+            reader, writer = self.names[reason.before], self.names[reason.after]
+            return f"{reader} saw no write of {named(reason.key)} after that of {writer}"
+        if reason.kind == RW:
+            return f"{_shown(reason.value)} is older than {_shown(reason.later)} in {named(reason.key)}"
+        if reason.witness >= 0:
+            return f"{self.names[reason.witness]} comes after {self.names[reason.before]}"
+        return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"
+
+    def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
+        """The steps of a transaction in words, only those on these keys if any are given."""
+        told = []
+        for f, key, *rest in self.given.steps_of(t):
+            result: object = rest[0] if rest else None
+            value = recorded(result)
+            if keys and not any(same(key, each) for each in keys):
+                continue
+            if f not in READS:
+                is_delete = value is None and self.given.expanded
+                told.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
+            elif isinstance(result, Impossible):
+                told.append(f"{result.verb} {named(key)} {result.rest}")
+            elif isinstance(result, AmbiguousRead) and result.exists:
+                told.append(f"found a row of {named(key)}")
+            elif f == LEFT_OUT:
+                told.append(f"scanned without finding {named(key)}")
+            elif self.given.outcome[t] == OK:
+                told.append(f"read {_value(value)} from {named(key)}")
+        if len(told) > LONGEST:
+            told[LONGEST // 2 : -LONGEST // 2] = [f"took {len(told) - LONGEST:,} more steps"]
+        return f"{self.names[t]} {', then '.join(told)}."
+
+    def _because(self, reason: Reason) -> str:
+        before, after = self.names[reason.before], self.names[reason.after]
+        if reason.kind == PROCESS:
+            return f"{before} and {after} ran one after the other in one process"
+        if reason.kind == REALTIME:
+            return f"{before} completed before {after} was invoked"
+        key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
+        verb = self._verb(reason.before if reason.kind == WR else reason.after, reason.key)
+        if reason.kind == WR:
+            wrote = self._write(reason.before, reason.key, reason.value)
+            if is_left_out(self.given, reason.after, reason.key):
+                return f"{wrote}. A scan by {after} did not return {key}, so it saw that write"
+            return f"{wrote}. {after} {'found it absent' if value == DELETION else 'read it'}"
+        if reason.versions:
+            value, later = (
+                f"{each} (version {format_model_value(at)})"
+                for each, at in zip((value, later), reason.versions, strict=True)
+            )
+        if reason.kind == RW:
+            wrote = f"{after} deleted {key}" if later == DELETION else f"{after} {verb} {later} to {key}"
+            if is_left_out(self.given, reason.before, reason.key) and not reason.via:
+                return f"{wrote}. A scan by {before} did not return {key}"
+            if reason.rivals:
+                return f"{wrote}. {before} {self._open_read(reason.before, reason.key)}"
+            old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
+            old = f"the earlier absence of {key}" if value == DELETION else old
+            if reason.via:
+                old += f", which {self.names[reason.via[0].before]} wrote"
+            elif reason.value is not None and not reason.versions:
+                old = f"{value}, which {after} read and replaced"
+            found = f"{key} without {later}" if verb == "appended" else old
+            return f"{wrote}. {before} read {found}"
+        witness = self.names.get(reason.witness)
+        if reason.via and witness:
+            found = f"{witness} comes after {before} and still read {later}, which {after} wrote"
+            return f"{self._write(reason.before, reason.key, reason.value)}. {found}"
+        if reason.via:
+            rule = f"{before} and {after} both {verb} to {key}, and two writers of a key must not overlap"
+            return f"{rule}. {self._claim(reason)}"
+        seen = f". {witness} read {value} with no {later} before it" if witness else ""
+        return f"{before} {verb} {value} to {key}, and {after} {verb} {later}{seen}"
+
+    def _write(self, t: int, key: Value, value: Value) -> str:
+        what = "deleted" if _shown(value) == DELETION else f"{self._verb(t, key)} {_shown(value)} to"
+        return f"{self.names[t]} {what} {named(key)}"
+
+    def _open_read(self, t: int, key: Value) -> str:
+        reads: Iterator[object] = (step[2] for step in self.given.steps_of(t) if same(step[1], key))
+        read = next(each for each in reads if isinstance(each, AmbiguousRead))
+        if read.exists:
+            return f"found a matching row of {named(key)}"
+        return f"found {named(key)} absent" if read.value is None else f"read {format_model_value(read.value)}"
+
+    def _verb(self, t: int, key: Value) -> str:
+        return _wrote(next(f for f, on, *_ in self.given.steps_of(t) if f not in READS and same(on, key)))
+
+    def _problem(self) -> str:
+        anomaly = self.anomaly
+        reader, key, value = self.names[anomaly.reader], named(anomaly.key), _shown(anomaly.value)
+        if isinstance(anomaly.value, Impossible):
+            return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
+        if anomaly.name == "PMP":
+            return f"a scan by {reader} did not return {key}, although another read by {reader} found it there"
+        if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:
+            return f"{reader} did not find {key}, which existed initially, and no write explains that"
+        writer = self.names[anomaly.others[0]] if anomaly.others else ""
+        everybody = _listed([*self.names.values()])
+        return {
+            Problem.UNWRITTEN: f"{reader} read {value} in {key}, but that value was never written there",
+            Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
+            Problem.INTERMEDIATE: f"{reader} read {value} in {key}, which was not the last write of {writer} to it",
+            Problem.INCOMPATIBLE: f"{everybody} read {key} as two lists, neither of which is a prefix of the other",
+            Problem.MISPLACED: f"{reader} appended to {key} in a different order than {writer} read",
+            Problem.DUPLICATE: f"{reader} read {value} twice in {key}, but it was appended once",
+            Problem.FUTURE: f"{reader} read {value} in {key} before writing that value itself",
+            Problem.INTERNAL: f"{reader} read a value of {key} that contradicts its own earlier reads or writes",
+        }[Problem(anomaly.problem or 0)]
+
+
+def why(reason: Reason) -> str:
+    """The reason in a few words, for a picture."""
+    if reason.kind in (PROCESS, REALTIME):
+        return "same process" if reason.kind == PROCESS else "returned before"
+    key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
+    if reason.kind == WR:
+        return f"{key}: read {value}"
+    return f"{key}: missed {later}" if reason.kind == RW else f"{key}: {value}, then {later}"
+
+
+def named(key: Value) -> str:
+    """A key as a sentence has it: a name without quotes."""
+    return key if isinstance(key, str) and key.isidentifier() else f"key {format_model_value(key)}"
+
+
+def _shown(value: object) -> str:
+    return DELETION if isinstance(value, Numbered) and value.value is None else format_model_value(recorded(value))
+
+
+def _value(value: Value) -> str:
+    """A value as the steps of a file have it."""
+    if isinstance(value, tuple):
+        return f"[{', '.join(map(_value, value))}]"
+    return "null" if value is None else format_model_value(value)
+
+
+def _wrote(f: str) -> str:
+    return "appended" if f == APPEND else "wrote"
+
+
+def _listed(names: Sequence[str]) -> str:
+    *most, last = names
+    return f"{', '.join(most)} and {last}" if most else last

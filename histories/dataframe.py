@@ -1,0 +1,122 @@
+"""A history as a pandas data frame, and back."""
+
+from collections.abc import Mapping
+from math import inf
+from typing import TYPE_CHECKING, Any, Final
+
+from splitbrain.errors import HistoryError, UsageError
+
+from .history import History
+from .operation import Operation
+from .value import to_value
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+    from .field_mapping import Spelled
+
+
+def to_pandas(history: History) -> "pd.DataFrame":
+    """One row per operation, in the order of the invocations.
+
+    Columns: `index`, `process`, `f`, `key`, `input`, `output`, `outcome`, `call` and `return` (positions in the order
+    of events), `invoked` and `completed` (nanoseconds), `node`, `error`. Missing numbers and strings are `pd.NA`;
+    `key`, `input` and `output` hold the values themselves, so None there is null. Imports pandas.
+    """
+    import pandas as pd
+
+    operations = history.operations
+    columns = {
+        "index": pd.Series([op.index for op in operations], dtype="int64"),
+        "process": pd.Series([op.process for op in operations], dtype="int64"),
+        "f": pd.Series([op.f for op in operations], dtype="string").astype("category"),
+        "key": pd.Series([op.key for op in operations], dtype="object"),
+        "input": pd.Series([op.input for op in operations], dtype="object"),
+        "output": pd.Series([op.output for op in operations], dtype="object"),
+        "outcome": pd.Series(pd.Categorical([op.outcome for op in operations], categories=["ok", "fail", "info"])),
+        "call": pd.Series([op.call for op in operations], dtype="int64"),
+        "return": pd.Series([op.return_ for op in operations], dtype="Int64"),
+        "invoked": pd.Series([op.invoked for op in operations], dtype="int64"),
+        "completed": pd.Series([op.completed for op in operations], dtype="Int64"),
+        "node": pd.Series([op.node for op in operations], dtype="string"),
+        "error": pd.Series([op.error for op in operations], dtype="string"),
+    }
+    return pd.DataFrame(columns)
+
+
+OURS: Final = frozenset(("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked"))
+"""Columns by which a frame of `to_pandas` is known."""
+
+EXACT: Final = 2**53
+"""Floats tell integers up to here from each other."""
+
+
+def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> History:
+    """The history in a frame of `to_pandas`, or in one with a row for each operation or event of any recorder.
+
+    The columns of the latter mean what the fields of a file would mean; `fields` says what is not understood, as
+    `--fields` does. Raises `HistoryError` as `load` does, UsageError for what is no data frame.
+    """
+    if not hasattr(frame, "itertuples"):
+        raise UsageError(f"from_pandas() takes a data frame, not a {type(frame).__name__}")
+    from .field_mapping import parse
+    from .formats.detect import has_operations
+    from .general_reader import read
+
+    twice = frame.columns[frame.columns.duplicated()]
+    if len(twice):
+        raise HistoryError(f"the data frame has several columns called {twice[0]}: rename or drop all but one")
+    if frame.empty and len(frame.columns):  # what a filter has left
+        return History()
+    if any(name is not None for name in frame.index.names):
+        frame = frame.reset_index()  # keys or clients may stand in the index, after a grouping for example
+    if {*frame.columns} >= OURS:
+        rows = frame.astype(object).where(frame.notna(), None).to_dict("records")
+        return History(tuple([_operation(row) for row in rows]))
+    # Where numbers are missing, pandas has made floats of integers: a 3 that was written would be read as 3.0.
+    plain = frame.convert_dtypes()
+    for name in plain.select_dtypes("timedelta"):
+        plain[name] = plain[name].dt.total_seconds()
+    data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
+    if not fields and not (data.strip() and has_operations("", data)):
+        those = ", ".join(map(str, frame.columns))
+        raise HistoryError(
+            f"cannot find the operation or time columns of the data frame (columns: {those or 'none'}); "
+            "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
+        )
+    history = read("the data frame", data, None, parse(fields, answers))
+    for meaning in ("key", "value", "input", "output"):
+        for field in history.reading.fields.get(meaning, ()) if history.reading else ():
+            _require_digits(frame, field)
+    return history
+
+
+def _require_digits(frame: "pd.DataFrame", name: str) -> None:
+    """Raise HistoryError if pandas has rounded the column's integers, as it does where some are missing."""
+    for place, column in enumerate(frame.columns):
+        if str(column) == name and frame.dtypes.iloc[place].kind == "f":
+            largest = frame.iloc[:, place].abs().max()
+            if EXACT < largest < inf:
+                raise HistoryError(
+                    f"the data frame column {name} has lost precision in integers as large as {largest:.0f}, because "
+                    "pandas converts columns with missing values to floats: read it with dtype 'Int64' or 'string'"
+                )
+
+
+def _operation(row: Mapping[Any, Any]) -> Operation:
+    """The operation of a row of `to_pandas`."""
+    values = {name: to_value(row[name]) for name in ("key", "input", "output")}
+    numbers = {name: None if row.get(name) is None else int(row[name]) for name in ("return", "completed")}
+    return Operation(
+        index=int(row["index"]),
+        process=int(row["process"]),
+        f=row["f"],
+        **values,
+        outcome=row["outcome"],
+        call=int(row["call"]),
+        return_=numbers["return"],
+        invoked=int(row["invoked"]),
+        completed=numbers["completed"],
+        node=row.get("node"),
+        error=row.get("error"),
+    )

@@ -1,1 +1,0 @@
-"""Makes a history of records, as a `Reading` says. Nothing is guessed here."""

@@ -1,0 +1,95 @@
+"""A quick look at a file in a known format, for the guesses that decide whether it needs the inference.
+
+The inference needs all records as Python objects, which is slow for a long file. So a guess searches the bytes for
+signs that a rule would apply. It stands beside that rule, and `guesses.py` lists them all. A guess that holds too
+often costs only time.
+"""
+
+import re
+from collections.abc import Container, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import islice
+from typing import Any, Final
+
+from ...column_functions import distinct, rows_with
+from ...columns import Columns
+from ..field_names import IGNORABLE_FIELDS, stem
+from ..vocabulary import MUTATING_OPS, READ_OPS, operation
+
+_FILLED: Final = rb"""(?!(?i:null|nil|false|0\b(?!\.)|-1|"(?:none|null|nil|n/?a|-|)"))("[^"]*"|[^,}\s]*)"""
+"""The value of a field, unless it stands for nothing."""
+
+FIRST: Final = 1000
+"""How many values of a field are looked at."""
+
+
+@dataclass(frozen=True)
+class FilePreview:
+    """A file, its operations by the constant reading, and what that reading does not explain."""
+
+    data: bytes
+    format: str
+    columns: Columns
+    unused: Sequence[str]
+    """The fields that the format does not have."""
+    read_inputs: Mapping[str, Sequence[Any]]
+    """For each kind of read that has inputs, the distinct ones."""
+
+    @cached_property
+    def kinds(self) -> set[str]:
+        """The names that models have for the operations."""
+        return {*map(operation, self.columns.functions)}
+
+    @property
+    def has_single_changes(self) -> bool:
+        """Whether there are changes, and no transactions."""
+        return not MUTATING_OPS.isdisjoint(self.kinds) and "txn" not in self.kinds
+
+    @property
+    def unknown(self) -> list[str]:
+        """The unused fields that may matter by their names."""
+        return [field for field in self.unused if stem(field) not in IGNORABLE_FIELDS]
+
+    def rows_of(self, kinds: Container[str]) -> Sequence[int]:
+        """The rows of the operations of these kinds."""
+        f, names = self.columns.f, self.columns.values
+        return rows_with(f, {each for each in distinct(f) if operation(str(names[each])) in kinds})
+
+    def is_read(self, line: bytes) -> bool:
+        """Whether the line has the name of a read."""
+        return self._reads is not None and self._reads.search(line) is not None
+
+    @cached_property
+    def _reads(self) -> re.Pattern[bytes] | None:
+        names = [_escaped(f) for f in self.columns.functions if operation(f) in READ_OPS]
+        return re.compile(rb'[":](?:%s)\b' % b"|".join(names)) if names else None
+
+    def lines_with(self, field: str) -> Iterator[bytes]:
+        """The lines of a file of JSON that have the field."""
+        return (self._line_at(each.start()) for each in re.finditer(b'"%s"' % _escaped(field), self.data))
+
+    def asked(self, field: str) -> Iterator[tuple[bytes, bytes]]:
+        """Each value of the field in an invocation, with its line."""
+        name = (rb":%s[\s,]++" if self.format == "jepsen" else rb'"%s"\s*:\s*+') % _escaped(field)
+        found = ((each[1], self._line_at(each.start())) for each in re.finditer(name + _FILLED, self.data))
+        return ((value, line) for value, line in found if self.format == "paired" or b"invoke" in line)
+
+    def first_asked(self, field: str) -> list[bytes]:
+        """The first values of the field in invocations."""
+        if field not in self._first:
+            self._first[field] = [value for value, _ in islice(self.asked(field), FIRST)]
+        return self._first[field]
+
+    @cached_property
+    def _first(self) -> dict[str, list[bytes]]:
+        return {}
+
+    def _line_at(self, place: int) -> bytes:
+        """The line around this place, or the part of it that is near."""
+        before, after = self.data[max(place - 500, 0) : place], self.data[place : place + 500]
+        return before.rpartition(b"\n")[2] + after.partition(b"\n")[0]
+
+
+def _escaped(name: str) -> bytes:
+    return re.escape(name.encode(errors="replace"))

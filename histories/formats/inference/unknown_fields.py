@@ -1,0 +1,224 @@
+"""Finds the meanings that the values allow for a field whose name says nothing, and asks if there are several."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Any, Final
+
+from ...field_mapping import field_option
+from ..field_names import (
+    IGNORABLE_FIELDS,
+    MAYBE_KEYS,
+    NUMBERED_SPACES,
+    OFFICIAL,
+    SPACES,
+    candidate_meanings,
+    head,
+    names_transaction,
+    stem,
+)
+from ..vocabulary import COUNTER_OPS, MUTATING_OPS, READ_OPS, known_meaning, parts_of
+from .hints import elements, types
+from .intervals import overlap
+from .preview import FilePreview
+from .qualifiers import doubt_about
+from .response_index import TESTING
+from .rules import first
+from .sample import Field, Sample
+from .unnamed_outcomes import as_outcome, is_surely_outcome
+from .unnamed_values import as_value, fills_answers, fit_as_answer, lacks_answers
+
+_LABELS: Final = {"none": "irrelevant", "swapped": "whether a cas swapped"}
+
+
+def account_for_the_rest(sample: Sample) -> None:
+    """`color=red`: each field that is left gets a meaning, or `none`. The likeliest field for answers comes first."""
+    for field in sorted(sample.free(), key=lambda each: fit_as_answer(sample, each), reverse=True):
+        _account(sample, field)
+
+
+def _account(sample: Sample, field: Field) -> None:
+    """Find every meaning that the field may still have, and ask if there are several."""
+    draft = sample.draft
+    found = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
+    possible = [meaning for meaning in found if not draft.is_given(meaning)]
+    meanings = first(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
+    choices = {}
+    for meaning in meanings:
+        kept = [] if meaning in ("none", "client") else draft.having(meaning)
+        choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *kept)
+    is_passed_over = meanings[0] == "none"
+    if is_passed_over and _looks_like_nx(field) and not draft.is_given("ifabsent"):
+        choices["only if absent"] = field_option("ifabsent", field.name)
+    draft.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_passed_over else None)
+    is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not draft.having("node")
+    sample.give("node" if is_node else meanings[0], [field])
+
+
+def _looks_like_nx(field: Field) -> bool:
+    return {str(each).lower() for each in field.inputs()} in ({"nx"}, {"*"})
+
+
+def guess_unknown_field(glance: FilePreview) -> bool:
+    """Mirrors `_account`: in JSON, a field of unknown name such as `fine` may have any meaning."""
+    return glance.format != "jepsen" and bool(glance.unknown)
+
+
+def guess_named_field_of_jepsen(glance: FilePreview) -> bool:
+    """Jepsen's tests add many fields that mean nothing. One with a name such as `:status` or `:table` may count."""
+    return any(candidate_meanings(field) or stem(field) in SPACES | NUMBERED_SPACES for field in glance.unknown)
+
+
+def guess_lacking_field_of_jepsen(glance: FilePreview) -> bool:
+    """Mirrors `_account`: where keys, inputs or answers are lacking, a field such as `:shard` may hold them."""
+    columns = glance.columns
+    has_keys = any(columns.key) or not glance.kinds.isdisjoint(("txn", "transfer"))
+    return bool(glance.unknown) and not (has_keys and any(columns.input) and any(columns.output))
+
+
+def is_inert(glance: FilePreview, field: str, records: int) -> bool:
+    """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
+    is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
+    is_complete = any(glance.columns.input) and any(glance.columns.output)
+    if not is_unknown or names_transaction(field) or glance.format == "jepsen" or not is_complete:
+        return False
+    entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
+    if (found := entry.search(glance.data)) and glance.data.count(found[0]) == records:
+        return True
+    may_be_id = glance.format == "paired" and "remark" not in candidate_meanings(field)
+    return may_be_id and len({*entry.findall(glance.data)}) == records > 3
+
+
+def _is_harmless(field: Field) -> bool:
+    return field.stem in IGNORABLE_FIELDS or stem(field.name.partition(".")[0]) in ("debug", "context")
+
+
+def _has_http_codes(field: Field) -> bool:
+    return 200 in field.answers() and all(map(known_meaning, field.answers()))
+
+
+def _may_say_swapped(sample: Sample, field: Field) -> Iterator[str]:
+    """`cas cas_ok=true`: a boolean that is true for no other operation, whatever its name."""
+    has_responses = sample.draft.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
+    said = field.answers({"cas"})
+    is_flag = said <= {False, True} and (True in said or (said and "cas" in parts_of(field.name)))
+    if is_flag and not has_responses and not _is_harmless(field) and not any(field.answers(sample.present - TESTING)):
+        yield "swapped"
+
+
+def _may_hold_values(sample: Sample, field: Field) -> Iterator[str]:
+    """`read saw=5`: see `unnamed_values.py`."""
+    if not _is_harmless(field) and not _has_http_codes(field):
+        yield from as_value(sample, field)
+
+
+def _may_hold_outcomes(sample: Sample, field: Field) -> Iterator[str]:
+    """`write how=meh`: see `unnamed_outcomes.py`. Known words count even under a name such as `meta`."""
+    has_words = types(field.answers()) == {str} and {*map(known_meaning, field.answers())} & {"ok", "fail"}
+    if not _is_harmless(field) or _has_http_codes(field) or has_words:
+        yield from as_outcome(sample, field)
+
+
+def _may_identify(field: Field) -> bool:
+    """Whether every operation has a name or a number in the field, and some share one."""
+    cells, said = field.asked, {*field.asked}
+    repeats = len(said) > 1 and (len(said) < len(cells) or len(cells) <= 3)
+    are_names = None not in said and not types(said) & {bool, float}
+    return repeats and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
+
+
+def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
+    """`acquire owner=a`: the operations of one value never overlap. It matters for locks, and for equal times."""
+    if not _may_identify(field):
+        return
+    has_client = len({*sample.joined(sample.draft.having("client"))}) > 1 or sample.draft.invocations
+    is_needed = "release" in sample.present or not {*sample.invoked}.isdisjoint(sample.completed)
+    if is_needed and not has_client and not overlap(field.asked, sample.invoked, sample.completed):
+        yield "client"
+
+
+def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
+    """`write shard=a`, `read shard=a`: values are read in the group in which they were written."""
+    keys, said = sample.draft.having("key"), {*field.asked}
+    if not _may_identify(field) or field.is_circumstance or {"transfer", "txn"} & sample.present:
+        return
+    are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
+    if are_words or sample.determines(keys, field.name):
+        return
+    inside, across = _flows(sample, field.asked)
+    is_phase, are_numbers = len([*groupby(field.asked)]) == len(said), int in types(said)
+    if any(stem(each) in OFFICIAL or len(sample.field(each).inputs()) > 1 for each in keys):
+        is_of_clients = sample.determines(sample.draft.having("client"), field.name)
+        is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
+        fits = is_clear and not across and not is_phase
+    else:
+        fits = across <= (0 if is_phase and are_numbers else 1 + inside // 4)  # a faulty system may mix up keys
+    if fits:
+        yield "key"
+
+
+def _may_fill_answers(sample: Sample, field: Field) -> Iterator[str]:
+    """`read cached=5`, where other reads have their answer in `value`."""
+    if fills_answers(sample, field):
+        yield "output"
+
+
+MEANING_RULES: Final = (
+    _may_say_swapped,
+    _may_hold_values,
+    _may_hold_outcomes,
+    _may_be_the_client,
+    _may_be_the_key,
+    _may_fill_answers,
+)
+"""Each rule adds meanings that the field may have."""
+
+
+def _surely_outcome(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
+    """`how=success` and `how=timeout`: all words are known."""
+    return ["outcome"] if "outcome" in possible and is_surely_outcome(sample, field) else None
+
+
+def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
+    """`doc=a`: the name is one for keys, no value crosses its groups, and no client keeps to one of them."""
+    is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
+    if "key" not in possible or "output" in possible or not is_named or sample.draft.having("key"):
+        return None
+    is_of_clients = sample.determines(sample.draft.having("client"), field.name)
+    return None if is_of_clients or _flows(sample, field.asked)[1] else ["key"]
+
+
+def _needed_for_answers(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
+    """`read saw=5`, where reads have no other answer. It is no question if no other field fits nearly as well."""
+    if possible[:1] != ["output"] or not lacks_answers(sample, field) or not field.answers(READ_OPS):
+        return None
+    fit = fit_as_answer(sample, field)
+    has_rival = any(fit_as_answer(sample, each) >= fit - 1 for each in sample.free() if each.name != field.name)
+    if fit > 1 and not has_rival:
+        return [each for each in possible if each in ("output", "value")]
+    return [*possible, "none"]
+
+
+CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_answers)
+"""Each rule picks meanings from the possible ones. If none applies, the field has no meaning, with a question."""
+
+
+def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
+    """How many values were read in the group in which they were written, and how many only in another one.
+
+    An answer of a counter comes from another group if it is greater than all that was added in its own.
+    """
+    homes, added = defaultdict(set), Counter[Any]()
+    inputs = zip(groups, sample.kinds, sample.having("input", "value").asked, sample.having("new").asked, strict=True)
+    for group, _, given, new in (each for each in inputs if each[1] in MUTATING_OPS):
+        added[group] += given if type(given) is int else 1
+        for value in elements([given, new]):
+            homes[value].add(group)
+    answers = [*zip(groups, sample.proofs(), strict=True)]
+    if COUNTER_OPS & sample.present or ("add" in sample.present and tuple not in types(sample.read())):
+        only_grows = sample.present <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(sample.layout.asked)
+        return 0, only_grows * sum(type(v) is int and added[group] < v <= added.total() for group, v in answers)
+    reads = {(group, value) for group, answer in answers for value in elements([answer]) if value in homes}
+    inside = sum(group in homes[value] for group, value in reads)
+    return inside, len(reads) - inside

@@ -1,0 +1,1 @@
+"""Makes a history of records, as a `FieldMapping` says. Nothing is guessed here."""

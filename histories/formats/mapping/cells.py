@@ -1,0 +1,222 @@
+"""The cells of a table by their meanings, one for each operation."""
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import cache
+from itertools import chain
+from typing import Any, Final
+
+from ...field_mapping import FieldMapping, option_token
+from ..error_texts import is_missing, is_silent_on_key, text_of_error
+from ..rows.table import Table, values_at
+from ..vocabulary import COMPARING, CONDITIONAL, FAILURE, OPERATIONS, READ_OPS, is_blank
+from .conditions import PUTS, is_set, tag_of
+from .layout import Layout, functions_of
+from .rounding import widened_layout
+
+PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
+"""Operations with several inputs, and the meaning of each."""
+
+_ANSWERING_APART: Final = OPERATIONS.keys() - READ_OPS - {"txn"} | {"remove"}
+"""Operations for which a `value` of the whole operation is the input, and no answer."""
+
+
+class Cells:
+    """The values with each meaning, one for each operation."""
+
+    def __init__(self, reading: FieldMapping, table: Table, layout: Layout | None = None) -> None:
+        self.reading, self.table, self.layout = reading, table, layout or widened_layout(reading, table)
+        self.f: list[str] = values_at(functions_of(reading, table), self.layout.asked)
+        self.kinds = [reading.names.get(f, f) for f in self.f]
+        self._used = {*chain.from_iterable(reading.fields.values())}
+        self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
+        """The name of each operation that has a condition in a field."""
+        for row, name in self.renamed.items():
+            self.f[row] = self.kinds[row] = name
+
+    def _conditional_names(self) -> Iterator[tuple[int, str]]:
+        """Each operation that has a condition, with its name. Raises `HistoryError` for one that no model has."""
+        is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
+        special = {**self.reading.conditions} | ({"0": "absent"} if is_shared else {})
+        expected = self.asked(*["expected"] * ("cas" not in self.kinds))
+        flags = [None] * len(self.kinds) if is_shared else self.asked("ifabsent")
+        self._require_one_flag(flags)
+        rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
+        for row, (kind, flag, tag, old) in enumerate(rows):
+            meant = special.get(option_token(tag)) if special else None
+            if (kind in PUTS and is_set(flag)) or (meant == "absent" and kind in PUTS | {"put-if"}):
+                yield row, "create"
+            elif meant == "null" and kind in ("put-if", "delete-if"):
+                yield row, kind.removesuffix("-if")
+            elif tag is not None and meant != "null" and kind in PUTS | {"delete"}:
+                yield row, "delete-if" if kind == "delete" else "put-if"
+            elif kind in PUTS and not is_blank(old):
+                yield row, "cas"
+
+    def _require_one_flag(self, flags: Sequence[Any]) -> None:
+        seen = set()
+        for row, flag in enumerate(flags):
+            if is_set(flag) and self.kinds[row] in PUTS:
+                seen.add(str(tag_of(flag)).lower())
+            if len(seen) > 1:
+                why = f"`{self.fields('ifabsent')[0]}` has the conditions {' and '.join(sorted(seen))}"
+                raise self.table.blame(self.layout.asked[row], f"{why}: only one can mean that the key is missing")
+
+    def fields(self, *meanings: str) -> list[str]:
+        """The fields with these meanings."""
+        return [field for meaning in meanings for field in self.reading.fields.get(meaning, ())]
+
+    def asked(self, *meanings: str) -> list[Any]:
+        """The values in the records of the invocations."""
+        return self._picked(self.fields(*meanings), self.layout.asked)
+
+    def answered(self, *meanings: str) -> list[Any]:
+        """The values in the records of the completions."""
+        return self._picked(self.fields(*meanings), self.layout.answered)
+
+    def in_completions(self, field: str) -> list[Any]:
+        """The values of one field in the records of the completions."""
+        return self._picked([field], self.layout.answered)
+
+    def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
+        return values_at(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
+
+    def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
+        """The operations that have a value with this meaning, and that value."""
+        values = self.answered(meaning) if self.fields(meaning) else ()
+        return ((row, value) for row, value in enumerate(values) if not is_blank(value))
+
+    def inputs(self) -> list[Any]:
+        """The input of each operation."""
+        if self.reading.is_for_own_model:
+            return self._own_inputs()
+        found = self.asked("input", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.asked("input"), found, strict=True)
+            # If `contains` has its response in another field, `value` is its element.
+            reading = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
+            found = [own if kind in reading else any_ for kind, own, any_ in rows]
+        expected = self.asked("expected") if self.renamed else []
+        for row in (row for row, name in self.renamed.items() if name == "cas"):
+            found[row] = (expected[row], found[row])
+        versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
+        for f, meanings in (PARTS | versioned).items():
+            if all(map(self.fields, meanings)) and f not in self.renamed.values():
+                rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
+                found = [parts if kind == f else whole for kind, parts, whole in rows]
+        return found
+
+    def outputs(self) -> list[Any]:
+        """The answer of each operation."""
+        if self.reading.is_for_own_model:
+            return self._where_used(self.answered("output"), self.answered("value"))
+        found = self.answered("output", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.answered("output"), found, strict=True)
+            found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
+        for row, swapped in self.marked("swapped"):
+            found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
+        for row, is_found in self.marked("found"):
+            found[row] = is_found if self.kinds[row] == "contains" else found[row]
+        for row, fence in self.marked("fence"):
+            found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
+        return found
+
+    def _own_inputs(self) -> list[Any]:
+        found = self._where_used(self.asked("input"), self.asked("value"))
+        for meanings in (PARTS["cas"], PARTS["transfer"]):
+            *firsts, last = parts = [*map(self.asked, meanings)]
+            users = {f for column in firsts for f, each in zip(self.f, column, strict=True) if each is not None}
+            found = self._where_used(found, last)  # `deposit amount=5` has only the last part
+            rows = zip(self.f, zip(*parts, strict=True), found, strict=True)
+            found = [joined if f in users else single for f, joined, single in rows]
+        return found
+
+    def _where_used(self, column: list[Any], other: list[Any]) -> list[Any]:
+        """The cells of the column; those of the other one for the operations of a name that never uses it."""
+        users = {f for f, each in zip(self.f, column, strict=True) if each is not None}
+        return [own if f in users else instead for f, own, instead in zip(self.f, column, other, strict=True)]
+
+    def errors(self) -> list[Any]:
+        """The error of each operation, or None. Go writes an error as an empty object."""
+        raw = values_at(
+            self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered
+        )
+        return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
+
+    def error_words(self) -> list[Any]:
+        """The error of each operation as a text or a code. Of several fields, the first that is understood counts."""
+        columns = [self._error_words(field) for field in self.fields("error")]
+        if len(columns) == 1:
+            return columns[0]
+
+        @cache
+        def telling(*errors: Any) -> Any:
+            given = [each for each in errors if not is_blank(each)]
+            return next((each for each in given if is_missing(each) or is_silent_on_key(each)), (*given, errors[0])[0])
+
+        return [*map(telling, *columns)]
+
+    def _error_words(self, field: str) -> list[Any]:
+        values = self._picked([field], self.layout.answered)
+        raws = values_at(self.table.raw.get(field) or self.table.column(field), self.layout.answered)
+        return [
+            value or None if type(value) in (str, int) else text_of_error(raw) if value or raw == {} else None
+            for value, raw in zip(values, raws, strict=True)
+        ]
+
+    def endings(self) -> Iterator[tuple[str, list[Any]]]:
+        """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
+        types = self.answered("type") if self.reading.invocations else []
+        are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
+        if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
+            rows = zip(self.f, types, self.error_words(), strict=True)
+            types = [
+                e if e not in (None, "ok", "fail", "info") and option_token(e) in words.get(f, ()) else t
+                for f, t, e in rows
+            ]
+        if types:
+            yield "type", types
+        yield from (("outcome", each) for each in self._outcome_columns())
+        if self.fields("error") and not are_final:
+            yield "error", self.error_words()
+        for field in self.fields("remark"):
+            yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.answered))]
+
+    def meant_endings(self) -> list[str]:
+        """For each operation, the meaning of its words in all these columns. The most telling one counts."""
+
+        @cache
+        def meant(f: str, *said: Any) -> str:
+            words = self.reading.outcomes.get(f, {})
+            pairs = zip(endings, said, strict=True)
+            found = {words.get(option_token(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
+            return next((each for each in ("unchanged", "absent", "false", "fail", "info") if each in found), "ok")
+
+        endings = [*self.endings()]
+        return [*map(meant, self.f, *(column for _, column in endings))]
+
+    def unchanged_tags(self) -> list[Any]:
+        """For each read, the tag that it shows if it is answered "not modified"; None if that tag is not known."""
+        if not self.fields("tag"):
+            return [None] * len(self.kinds)
+        conditions = (None if each == "*" or "," in str(each) else each for each in self.asked("ifabsent"))
+        both = zip(map(tag_of, self.answered("tag")), map(tag_of, conditions), strict=True)
+        return [condition if answered is None else answered for answered, condition in both]
+
+    def _outcome_columns(self) -> Iterator[list[Any]]:
+        """The words in each field for outcomes. An operation that never uses one of them has those of the others."""
+        fields, anywhere = self.fields("outcome"), self.answered("outcome")
+        if len(fields) == 1:
+            yield anywhere
+            return
+        for field in fields:
+            said = self._picked([field], self.layout.answered)
+            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
+            yield [own if f in users else other for f, own, other in zip(self.f, said, anywhere, strict=True)]
+
+
+def failure_in(remark: Any) -> str | None:
+    """The words of a remark that report a failure."""
+    found = re.search(FAILURE, remark) if isinstance(remark, str) else None
+    return found[0] if found else None

@@ -1,0 +1,204 @@
+"""Makes operations of the fields of records. Their answers are still as they were recorded."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from splitbrain.errors import HistoryError
+
+from ...event import NemesisEvent
+from ...field_mapping import OWN, FieldMapping
+from ...history import History
+from ...operation import BY_KEY, Value
+from ..jepsen.nemesis import faults
+from ..jepsen.value_conventions import understood, with_own_keys
+from ..parsers.forms import key_of, text_of, value_of
+from ..parsers.lines import connect_errors
+from ..rows.numbering import combinations, in_columns
+from ..rows.table import Table, values_at
+from ..rows.time_order import in_time_order
+from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READ_OPS, is_blank
+from .cells import Cells
+from .labels import labels_of
+from .layout import layout_of
+from .retries import with_merged_retries
+from .tags import with_tags
+from .urls import holds_urls, objects_in
+
+
+def operations_of(reading: FieldMapping, table: Table) -> History:
+    """The history in the table, with its answers as they were recorded. Raises `HistoryError`."""
+    return _kept(reading, table)[0]
+
+
+def tagged(reading: FieldMapping, table: Table, history: History) -> History:
+    """The history of the table with the tags of its objects. Raises `HistoryError`."""
+    return with_tags(history, Cells(reading, table), _kept(reading, table)[1])
+
+
+def without_retries(reading: FieldMapping, table: Table, history: History) -> History:
+    """The history of the table with one operation for each request. Raises `HistoryError`."""
+    rows = values_at(layout_of(reading, table).asked, _kept(reading, table)[1])
+    if len(rows) != len(history):
+        raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
+    return with_merged_retries(reading, table, history, rows)
+
+
+def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
+    """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that have a field of their own."""
+    reading, are_events = cells.reading, cells.table.format == "events"
+    if reading.is_for_own_model:
+        may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
+        return with_own_keys(history) if may_have_keys else history
+    if reading.invocations and cells.fields("value", "stated"):
+        return understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
+    return history
+
+
+def malformed_comparison(reading: FieldMapping, history: History) -> tuple[str, Value] | None:
+    """The name and the input of the first compare-and-set whose input is not [expected, new]."""
+    comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
+    for f, value in combinations(history.columns, "f", "input") if comparing else ():
+        if f in comparing and (type(value) is not tuple or len(value) != 2):
+            return f, value
+    return None
+
+
+def _kept(reading: FieldMapping, table: Table) -> tuple[History, list[int]]:
+    reads = [f for f, ours in reading.names.items() if ours in READ_OPS]
+    key = reading.fields, reading.units, reading.invocations, reading.outcomes, reading.conditions, reads
+    return table.kept(key, lambda: _history(Cells(reading, table)))
+
+
+def _history(cells: Cells) -> tuple[History, list[int]]:
+    """The history, and the place of each of its operations among the cells."""
+    reading, table, layout = cells.reading, cells.table, cells.layout
+    everyone = _clients(cells)
+    given = operation_fields(cells, values_at(everyone, layout.asked))
+    order, coarse = layout.order, False
+    if not order:
+        order, coarse = in_time_order(given["process"], given["invoked"], given["completed"])
+    places = [number for number in order if number >= 0]
+    unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
+    are_events = table.format == "events"
+    idle, is_own = values_at(everyone, unconnected), reading.is_for_own_model
+    columns, splits = in_columns(table.source.path, given, order, idle, not are_events, for_own_model=is_own)
+    warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
+    initial = _initial(cells, given["key"])
+    history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
+    stated = [each is not None for each in values_at(cells.answered("stated", "output"), places)]
+    history = with_value_conventions(cells, history, stated)
+    _require_pairs(cells, history)
+    return history.with_labels(
+        labels_of(reading, table, layout, columns.process, values_at(layout.asked, places))
+    ), places
+
+
+def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
+    """A list for each field of the operations, as `in_columns` takes them."""
+    table, layout = cells.table, cells.layout
+    outcomes, outputs = _results(cells)
+    last = max(filter(None, (*layout.invoked, *layout.completed)), default=0) if None in layout.completed else 0
+    ends = zip(layout.invoked, layout.completed, outcomes, strict=True)
+    return {
+        "process": clients,
+        "f": cells.f,
+        "key": _keys(cells),
+        "input": cells.inputs(),
+        "output": outputs,
+        "outcome": outcomes,
+        "invoked": layout.invoked,
+        "completed": [{"fail": call, "ok": last}.get(outcome) if end is None else end for call, end, outcome in ends],
+        "node": [None if node is None else text_of(node) for node in cells.asked("node")],
+        "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
+        "line": values_at(table.lines, layout.asked),
+        "last line": values_at(table.lines, layout.answered),
+    }
+
+
+def _clients(cells: Cells) -> list[int | str]:
+    """The client of each record."""
+    named = cells.table.joined(cells.fields("client") or cells.fields("id"))
+    return [each if type(each) is int and abs(each) < 2**63 else _client(each, row) for row, each in enumerate(named)]
+
+
+def _keys(cells: Cells) -> list[Value]:
+    """The key of each operation. It may stand in the completion alone."""
+    named = cells.table.joined(cells.fields("key"))
+    both = zip(values_at(named, cells.layout.asked), values_at(named, cells.layout.answered), strict=True)
+    keys = [later if key is None else key for key, later in both]
+    if any(holds_urls(field, keys) for field in cells.fields("key")):
+        keys = objects_in(keys, cells.f)
+    return [key if key is None or type(key) is str else key_of(key) for key in keys]
+
+
+def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
+    """The events of the nemesis."""
+    names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
+    lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
+    return faults(lines, once=cells.table.format == "events")
+
+
+def _require_pairs(cells: Cells, history: History) -> None:
+    """Raises `HistoryError` for a compare-and-set whose input is not [expected, new]."""
+    if malformed := malformed_comparison(cells.reading, history):
+        f, value = malformed
+        time = next(each.invoked for each in history if (each.f, each.input) == malformed)
+        row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
+        advice = "it must be the list [expected, new], or pass --fields expected=NAME,new=NAME"
+        raise cells.table.blame(row, f"the input of {f} is {value!r}: {advice}")
+
+
+def _results(cells: Cells) -> tuple[list[str], list[Any]]:
+    """The outcome and the output of each operation. Unless it is ok, only an output that Jepsen states is kept."""
+    outputs = cells.outputs()
+    outcomes = _outcomes(cells, outputs)
+    for row, version in cells.marked("versionfound"):
+        outputs[row] = (outputs[row], version) if cells.kinds[row] in READ_OPS else True
+    rows = zip(outputs, outcomes, cells.answered("stated"), strict=True)
+    return outcomes, [output if outcome == "ok" or stated else None for output, outcome, stated in rows]
+
+
+def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
+    """How each operation ended. The outputs are set that follow from an outcome, such as null from `absent`."""
+    found = cells.meant_endings()
+    # A recorder may note the end only if nothing was raised. "Not found" is an answer all the same.
+    missing = {row for row, each in enumerate(found) if each == "absent" and cells.kinds[row] in ("read", "get")}
+    for row, tag in enumerate(cells.unchanged_tags()) if "unchanged" in found else ():
+        if found[row] == "unchanged":  # the tag joins the output later
+            found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
+    for row, is_found in cells.marked("found"):
+        if not is_found and found[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
+            found[row] = "absent"
+    for row, is_unknown in cells.marked("unknown"):
+        found[row] = "info" if is_unknown else found[row]
+    for row, (outcome, end) in enumerate(zip(found, cells.layout.completed, strict=True)):
+        if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
+            found[row] = "info"
+        elif outcome in ("absent", "false"):
+            is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}
+            found[row], outputs[row] = "ok", False if is_answer else None
+    return found
+
+
+def _client(client: Any, row: int) -> int | str:
+    """The client as a number or a name. A record without one is a client of its own."""
+    if type(client) in (int, float) and -(2**63) <= client < 2**63 and client == int(client):
+        return int(client)
+    return f"record {row + 1}" if client is None else text_of(client)
+
+
+def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
+    """The value that objects held at first, or one for each key.
+
+    `{"x": 5, "y": 5}` becomes 5, which is quicker to check, only if no other key can be seen: all others hold nothing.
+    """
+    said = (each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None)
+    value = next(said, None)
+    if not isinstance(value, dict) or not value:
+        return value_of(value)
+    listed, used = {str(value_of(name)) for name in value}, {str(key) for key in {*keys} - {None}}
+    has_inner_keys = not {"txn", "transfer"}.isdisjoint(cells.kinds)
+    covers_all = listed in ({"value"}, {"default"}) and listed.isdisjoint(used)
+    covers_all |= used <= listed and not has_inner_keys
+    first, *others = {*map(value_of, value.values())}
+    return first if covers_all and not others else (BY_KEY, value_of(value))

@@ -1,0 +1,99 @@
+"""Merges the attempts of one request into one operation, for stores that promise to apply each request once.
+
+    attempts:  put a ──── timeout      put a ──── ok
+    merged:    put a ──────────────────────────── ok
+
+A request has failed only if all of its attempts have: one that timed out can still take effect after a later refusal.
+"""
+
+from collections.abc import Hashable, Iterator, Sequence
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from ...field_mapping import FieldMapping
+from ...history import History
+from ...operation import Operation
+from ..rows.numbering import FRESH_PROCESSES, in_columns
+from ..rows.table import Table
+from ..vocabulary import ONLY_READING, is_blank
+from .labels import labels_of
+from .layout import layout_of
+
+_FIELDS: Final = ("f", "key", "input", "output", "outcome", "invoked", "completed", "node", "error")
+
+
+def with_merged_retries(reading: FieldMapping, table: Table, history: History, rows: Sequence[int]) -> History:
+    """The history with one operation for each request. `rows` has the record of each invocation.
+
+    Raises `HistoryError` if different changes have one request id.
+    """
+    clients = dict(history.labels.clients)
+    ids = request_ids(table, reading.fields["retry"])
+    requests: list[list[Operation]] = []
+    by_id: dict[Hashable, list[Operation]] = {}
+    for operation, row in zip(history, rows, strict=True):
+        identity = ids[row]
+        if identity is not None and reading.names.get(operation.f) in ONLY_READING:
+            # Reads need no deduplication, so recorders often give them the last write's id, or a placeholder.
+            identity = identity, clients.get(operation.process, operation.process), _request(operation)
+            if any(each.outcome == "ok" and each.precedes(operation) for each in by_id.get(identity, ())):
+                del by_id[identity]
+        attempts = [] if identity is None else by_id.setdefault(identity, [])
+        if not attempts:
+            requests.append(attempts)
+        elif _request(attempts[0]) != _request(operation):
+            why = f"another request, on line {table.lines[rows[attempts[0].index]]}, has the same id"
+            fields = "+".join(dict.fromkeys((*reading.fields.get("client", ()), *reading.fields["retry"])))
+            raise table.blame(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
+        attempts.append(operation)
+    for attempt in _with_other_responses(requests):
+        why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
+        history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
+        break
+    return _rebuilt(reading, table, history, [*map(_merged, requests)], rows)
+
+
+def request_ids(table: Table, fields: Sequence[str]) -> list[Hashable]:
+    """The request id of each record; None if a part of it is missing."""
+    return [None if any(map(is_blank, parts)) else parts for parts in zip(*map(table.column, fields), strict=True)]
+
+
+def _request(operation: Operation) -> Hashable:
+    return operation.f, operation.key, operation.input
+
+
+def _with_other_responses(requests: Sequence[Sequence[Operation]]) -> Iterator[Operation]:
+    for attempts in requests:
+        succeeded = [each for each in attempts if each.outcome == "ok"]
+        yield from (each for each in succeeded if each.output != succeeded[0].output)
+
+
+def _merged(attempts: Sequence[Operation]) -> Operation:
+    first = attempts[0]
+    if succeeded := [each for each in attempts if each.outcome == "ok"]:
+        decisive = min(succeeded, key=lambda each: each.return_ or 0)
+    else:
+        decisive = next((each for each in reversed(attempts) if each.outcome == "info"), attempts[-1])
+    return replace(decisive, index=first.index, process=first.process, call=first.call, invoked=first.invoked)
+
+
+def _rebuilt(
+    reading: FieldMapping, table: Table, history: History, merged: Sequence[Operation], rows: Sequence[int]
+) -> History:
+    """Number the processes again, because a client whose retry succeeds continues its session."""
+    clients, rows = dict(history.labels.clients), [rows[each.index] for each in merged]
+    given: dict[str, Sequence[Any]] = {name: [getattr(each, name) for each in merged] for name in _FIELDS}
+    given["process"] = [clients.get(each.process, each.process) for each in merged]
+    given["line"] = given["last line"] = [table.lines[row] for row in rows]
+    events = []
+    for number, each in enumerate(merged):
+        events.append((each.call, number))
+        if each.completed is not None:  # A timeout has no position of its own.
+            events.append((each.call if each.return_ is None else each.return_, ~number))
+    order = [event for _, event in sorted(events, key=lambda each: each[0])]
+    columns, splits = in_columns(table.source.path, given, order, for_own_model=reading.is_for_own_model)
+    warnings = [each for each in history.warnings if FRESH_PROCESSES not in each]
+    warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits]
+    labels = labels_of(reading, table, layout_of(reading, table), columns.process, rows)
+    return history.with_columns(columns).with_warnings(warnings).with_labels(labels)

@@ -1,0 +1,160 @@
+"""Widens the intervals of operations by the rounding of their times.
+
+Starts and ends that are rounded alike need nothing: rounding keeps their order, and equal times count as concurrent.
+But an end that is computed from a start and a duration has the errors of both, and may lie before the true one:
+
+    true:      put 10.9 ──────── 12.7      get 12.2 ──── 13.0      concurrent
+    recorded:  put at 10, took 1           get at 12, took 0       one after the other?
+
+So the computed end moves outwards by both resolutions. It stops at the next operation of its client, whose order stays.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ...field_mapping import FieldMapping
+from ..parsers.times import is_since_1970, never_came, resolution
+from ..rows.table import Table, values_at
+from ..vocabulary import UNITS
+from .layout import Layout, layout_of
+
+TIMES: Final = ("call", "return", "duration")
+
+_SAMPLE: Final = 1000
+"""How many times of a field show its resolution."""
+
+_OTHER_CLOCK: Final = 100
+"""Starts and ends are rounded differently if one resolution is so many times the other. 1 and 1.5 are on one clock."""
+
+_LARGEST: Final = 2**63 - 1
+
+
+class Rounding(Struct, frozen=True):
+    """The calls or the returns, as `moved` says, may be wrong by `slack` nanoseconds, because of these `fields`.
+
+    It `is_evident` if the times cannot be exact: an operation took no time, or began before its client was free.
+    """
+
+    fields: tuple[str, ...]
+    moved: str
+    slack: int
+    is_evident: bool
+
+
+def rounding_of(reading: FieldMapping, table: Table, fields: Sequence[str]) -> Rounding | None:
+    """The rounding of the times in these fields; None if it cannot change the order of events."""
+    layout = layout_of(reading, table)
+    used = [meaning for meaning in TIMES if reading.fields.get(meaning)][:2]
+    if reading.invocations or len(used) < 2:
+        return None
+    is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
+    is_crowded = _is_crowded(clients_of(reading, table), layout)
+    cells = {meaning: _sample(table, reading.fields[meaning], layout.asked) for meaning in used}
+    return rounding_of_samples(reading, cells, fields, is_instant=is_instant, is_crowded=is_crowded)
+
+
+def rounding_of_samples(
+    reading: FieldMapping,
+    cells: Mapping[str, Sequence[Any]],
+    fields: Sequence[str],
+    *,
+    is_instant: bool,
+    is_crowded: bool,
+) -> Rounding | None:
+    """The same, from sample `cells` of two of the `TIMES`."""
+    used = [*cells]
+    is_real = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
+    steps = {}
+    for meaning in used:
+        # Final zeros are rounding in 1767607200010000000. In 1000, 2000 and 3000 somebody may have liked round numbers.
+        is_coarse = is_instant if meaning == "duration" else is_crowded
+        zeros = SECOND if is_coarse else MILLISECOND if is_real else 1
+        step = resolution(cells[meaning], UNITS[reading.units.get(meaning, "ns")], zeros)
+        steps[meaning] = step if reading.fields[meaning][0] in fields else 0
+    if "duration" in used:
+        moved, rounded = "return" if "call" in used else "call", used
+    else:
+        moved = max(steps, key=steps.__getitem__)
+        factor = 10 if is_real and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
+        rounded = [moved] if steps[moved] >= factor * max(min(steps.values()), 1) else []
+    slack = sum(steps[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
+    names = tuple(reading.fields[meaning][0] for meaning in rounded if steps[meaning])
+    return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None
+
+
+def widened_layout(reading: FieldMapping, table: Table) -> Layout:
+    """The operations in the table, widened by the fields that the reading calls `rounded`. Raises `HistoryError`."""
+    layout, fields = layout_of(reading, table), reading.fields.get("rounded")
+    if not fields:
+        return layout
+
+    def compute() -> Layout:
+        rounding = rounding_of(reading, table, fields)
+        return layout if rounding is None else widened(layout, clients_of(reading, table), rounding)
+
+    return table.kept(["rounded", *map(reading.fields.get, ("rounded", "client", "f", *TIMES)), reading.units], compute)
+
+
+def widened(layout: Layout, clients: Sequence[Any], rounding: Rounding) -> Layout:
+    """The layout with intervals that surely contain the true ones."""
+    if rounding.moved == "return":
+        return replace(layout, completed=_later(clients, layout.invoked, layout.completed, rounding.slack))
+    calls = _later(clients[::-1], _mirrored(layout.completed), _mirrored(layout.invoked), rounding.slack)
+    return replace(layout, invoked=_mirrored(calls))
+
+
+def clients_of(reading: FieldMapping, table: Table) -> list[Any]:
+    """The client of each operation, or None."""
+    return values_at(table.joined(reading.fields.get("client", ())), layout_of(reading, table).asked)
+
+
+def spread_over(rows: Sequence[int]) -> Sequence[int]:
+    """The rows whose times show the resolution."""
+    return rows[:: len(rows) // _SAMPLE + 1]
+
+
+def _later(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
+    """The ends, later by the slack. A client that may have done one thing at a time was done at its next call."""
+    found: list[Any] = [None if end is None else min(end + slack, _LARGEST) for end in ends]
+    for places in _by_client(clients, calls):
+        in_time = sorted(places, key=calls.__getitem__)
+        pairs = [(first, second) for first, second in pairwise(in_time) if ends[first] is not None]
+        if all(ends[first] - slack <= calls[second] for first, second in pairs):
+            are_lines_in_order = in_time == places  # else they do not tell the order of equal times
+            for first, second in pairs:
+                if are_lines_in_order or calls[first] < calls[second]:
+                    found[first] = min(found[first], calls[second])
+    return found
+
+
+def _mirrored(times: Sequence[int | None]) -> list[Any]:
+    """The times as if time ran backwards, so that calls and returns change their roles."""
+    return [None if time is None else -time for time in reversed(times)]
+
+
+def _by_client(clients: Sequence[Any], calls: Sequence[int | None]) -> list[list[int]]:
+    places = defaultdict(list)
+    for place, (client, call) in enumerate(zip(clients, calls, strict=True)):
+        if client is not None and call is not None:
+            places[client].append(place)
+    return [*places.values()]
+
+
+def _is_crowded(clients: Sequence[Any], layout: Layout) -> bool:
+    """Whether some client began an operation before its last one had ended, or at the same time as that one."""
+    calls, ends = layout.invoked, layout.completed
+    pairs = (pair for own in _by_client(clients, calls) for pair in pairwise(sorted(own, key=calls.__getitem__)))
+    return any(calls[second] < max(ends[first] or 0, calls[first] + 1) for first, second in pairs)
+
+
+def _sample(table: Table, fields: Sequence[str], rows: Sequence[int]) -> list[Any]:
+    """Some of the times in these rows, from the whole file."""
+    cells = values_at(table.first(fields), spread_over(rows))
+    return [each for each in cells if not never_came(each)]

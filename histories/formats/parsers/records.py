@@ -1,0 +1,252 @@
+"""Records of a file, whatever holds them: JSON Lines, an array, an object around it, YAML, a log, a table."""
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import chain, islice
+from typing import Any, Final
+
+import msgspec
+
+from splitbrain.errors import HistoryError
+
+from ..field_names import RANKS, candidate_meanings
+from ..vocabulary import INVOKE, OPERATIONS, normalize_name, operation
+from . import logs, printed
+from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten
+from .tables import rows
+from .times import is_time
+from .variants import without_variants
+from .yaml_lists import NotYamlError, documents, is_yaml, may_be_flow
+
+BEGINNING: Final = 50
+SIZE: Final = 1 << 18
+"""How many records, in how many bytes, show what there is in a file."""
+
+_JSON: Final = re.compile(r"\s*(?:(?:\[\s*)?\{(?!\s*(?:['\w]|:\w+\s*=>|\"\w+\"\s*=>))|\[\s*(?:[\[\]\"]|$))")
+"""How a file of JSON begins, and neither a log nor what programs print."""
+
+_BEFORE_LIST: Final = r'"\s*:\s*(?=\[\s*\{)'
+"""What stands between the name of a field and a list of objects."""
+
+_decode = msgspec.json.Decoder(dict[str, Any]).decode
+_document = json.JSONDecoder().raw_decode
+_NEXT: Final = re.compile(r"[^\s,]")
+
+
+class Records(Source):
+    """The records in a file, in its order. While one is looked at, `number` is the line on which it begins.
+
+    A last record without its end is left out with a warning; that of an array never is.
+    Iterating raises `HistoryError` with path, line and reason.
+    """
+
+    def __iter__(self) -> Iterator[Record]:
+        return self.rewritten(self.as_written())
+
+    @staticmethod
+    def rewritten(records: Iterable[Record]) -> Iterator[Record]:
+        """The records with plain fields for their variants, and replaced by any records that they contain."""
+        return map(without_variants, _unfolded(records))
+
+    def with_whole_values(self) -> Iterator[Record]:
+        """The records, in which an input or an answer such as `["ok", 5]` is not taken for a variant."""
+        for record in _unfolded(self.as_written()):
+            values = (name for name in record if candidate_meanings(str(name)).keys() & {"input", "output", "value"})
+            yield without_variants(record) | {name: record[name] for name in values}
+
+    def as_written(self) -> Iterator[Record]:
+        """The records as the file has them. No text in a field is taken for further fields or records."""
+        self.warnings.clear()
+        is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
+        with suppress(*UNDECODABLE):
+            is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these
+            two = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
+            if two and _decode(two[1]) is not None:
+                return self.lines(_decode)
+        text = self.text()
+        if _JSON.match(text) and not is_log:
+            return _of_json(self, text)
+        if is_yaml(text):
+            return _of_yaml(self, text)
+        with suppress(NotYamlError):
+            if may_be_flow(text) and (numbered := [(each, self.number) for each in _of_yaml(self, text)]):
+                return (record for record, self.number in numbered)
+        notation = logs.notation_of(text)
+        return logs.records(self, text, notation) if notation else rows(self, text)
+
+
+def beginning(data: bytes) -> list[Record]:
+    """The first records of a file that begins like this; none if it is no file of records."""
+    found: list[Record] = []
+    text = data[:SIZE].decode(errors="ignore")
+    with suppress(HistoryError):
+        found.extend(islice(Records("", text.encode()), BEGINNING))
+    if not found and len(data) > SIZE and (inside := re.search(_BEFORE_LIST, text)):
+        return beginning(text[inside.end() :].encode())
+    return found
+
+
+def are_operations(records: Sequence[Record]) -> bool:
+    """Whether some of the first records name an operation, and a time or an invocation."""
+    for record in records[:BEGINNING]:
+        fields = [*fields_of(without_variants(record))]
+        texts = [value for _, value in fields if isinstance(value, str)]
+        is_named = any("f" in candidate_meanings(name) and isinstance(value, str | int) for name, value in fields)
+        is_known = any(operation(each) in OPERATIONS for each in texts if len(each) < 30)
+        times = {each for name, value in fields if is_time(value) for each in candidate_meanings(name)}
+        begins = "call" in times or any(normalize_name(each)[0] in INVOKE for each in texts if len(each) < 30)
+        is_timed = begins or "time" in times or sum(is_time(value) for _, value in fields) > 2
+        if (begins and is_named) or (is_known and is_timed):
+            return True
+    return False
+
+
+def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
+    """The name and the value of each field, nested ones too."""
+    for name, value in record.items():
+        is_inner = isinstance(value, dict) and outer.count(".") < 2
+        yield from fields_of(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
+
+
+def _are(kind: type, value: Any) -> bool:
+    """Whether the value is a list of things of this kind, and not empty."""
+    return isinstance(value, list) and bool(value) and all(isinstance(each, kind) for each in value)
+
+
+def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
+    """The records. One that holds others, in a list or in a text such as a line of a log, gives these instead."""
+    plain: set[tuple[str, ...]] = set()
+    for record in records:
+        if (names := tuple(record)) in plain:
+            yield record
+            continue
+        lists = [name for name, value in record.items() if _are(dict, value) and are_operations(value)]
+        around = {("client" if name == "id" else name): value for name, value in record.items() if name not in lists}
+        inner = [around | each for name in lists for each in record[name]]
+        for name, value in record.items():  # a record like the others, inside a message
+            if isinstance(value, dict) and not plain.isdisjoint((tuple(value), ("logged", *value))):
+                inner = [{other: held for other, held in record.items() if other != name} | value]
+        if not inner and are_operations([record]):
+            plain.add(names)
+        elif not inner:
+            texts = [each for each in record.values() if isinstance(each, str) and ("{" in each or "=" in each)]
+            lines = printed.with_literals("\n".join(texts)).splitlines()
+            names = tuple(name for name in record if not candidate_meanings(str(name)).keys() & {"f", "output"})
+            around = {name: record[name] for name in names if record[name] not in texts}
+            with suppress(*UNDECODABLE):
+                inner = [around | each for line in lines for each in logs.in_line(line)[0]]
+        yield from inner or [record]
+
+
+def _of_json(source: Source, text: str) -> Iterator[Record]:
+    """The records in documents of JSON. If there is only one object, it may be around them, and none itself."""
+    whole: Record = {}
+    with suppress(*UNDECODABLE):
+        whole = json.loads(text) if text.lstrip()[0] == "{" else {}
+    source.number, turned, lists = 1, _turned(whole), [*_lists(whole)]
+    lists = [each for each in lists if are_operations(each[1])] or ([("", turned)] if turned else lists)
+    if not lists or are_operations([{name: value for name, value in whole.items() if not isinstance(value, dict)}]):
+        yield from _documents(source, text, 0)
+        return
+    yield from _beside(whole)
+    if len(lists) == 1:
+        [(name, records)] = lists
+        found = [*re.finditer(f'"{re.escape(name)}{_BEFORE_LIST}', text)]  # read again for the numbers of the lines
+        yield from islice(_documents(source, text, found[0].end()), len(records)) if len(found) == 1 else records
+        return
+    for name, records in lists:
+        if not _CLIENT.fullmatch(name) or any("client" in candidate_meanings(field) for field in records[0]):
+            advice = "merge them into one list, with a field that distinguishes them"
+            raise source.blame(f"records are in several lists ({', '.join(name for name, _ in lists)}): {advice}")
+        yield from ({"client": name, **record} for record in records)
+
+
+_CLIENT: Final = re.compile(r"(?:[cgpt]|client|process|proc|thread|worker|session|actor)?[ _-]?\d+", re.IGNORECASE)
+"""What lists are called that hold the operations of one client each."""
+
+
+def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
+    """The objects from this place on, one after the other or in arrays.
+
+    An array may also hold a list of names and then rows, or a list of objects for each client.
+    """
+    header: Sequence[str] = ()
+    in_array, counted, place = False, 0, 0
+    while begin := _NEXT.search(text, at):
+        source.number, counted = source.number + text.count("\n", counted, begin.start()), begin.start()
+        if begin[0] == ("]" if in_array else "["):
+            in_array, at, header, place = not in_array, begin.end(), (), 0
+            continue
+        try:
+            found, at = _document(text, begin.start())
+        except UNDECODABLE as error:
+            why = describe(error, text[begin.start() :].encode())
+            source.number = source.number if why == CUT_OFF else getattr(error, "lineno", source.number)
+            source.refuse(why, is_torn=why == CUT_OFF and not in_array)
+            return
+        if isinstance(found, dict):
+            yield found
+        elif not place and _are(str, found) and len(found) > 2:
+            header = found
+        elif header and isinstance(found, list):
+            yield dict(zip(header, found, strict=False))
+        elif _are(dict, found):
+            yield from ({"client": place, **each} for each in found)
+        else:
+            raise source.blame(f"{shorten(json.dumps(found))} is not an object with fields")
+        place += 1
+    if in_array:
+        raise source.blame(CUT_OFF)
+
+
+def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str, list[Record]]]:
+    """The lists of objects in the document, each with the name of its field. A map of ids to operations is one."""
+    if _are(dict, document):
+        yield name, document
+    elif isinstance(document, dict) and depth:
+        records = [*document.values()]
+        if len(records) > 1 and _are(dict, records) and all(are_operations([each]) for each in records[:2]):
+            yield name, records
+        else:
+            yield from (each for inner, value in document.items() for each in _lists(value, inner, depth - 1))
+
+
+def _turned(document: Record) -> list[Record]:
+    """The rows of a table as pandas writes it, with its header apart or by columns; none if it is no such table."""
+    names, cells = ([each for each in document.values() if _are(kind, each)] for kind in (str, list))
+    if len(names) == len(cells) == 1 and all(len(row) == len(names[0]) for row in cells[0]):
+        return [dict(zip(names[0], row, strict=True)) for row in cells[0]]
+    columns = [dict(enumerate(each)) if isinstance(each, list) else each for each in document.values()]
+    if len(columns) < 3 or not _are(dict, columns) or any(each.keys() != columns[0].keys() for each in columns):
+        return []
+    return [{name: column[row] for name, column in zip(document, columns, strict=True)} for row in columns[0]]
+
+
+def _beside(document: Record) -> list[Record]:
+    """What is said beside the records of a document of what objects held at first."""
+    said = {name: value for name, value in document.items() if normalize_name(name)[0] in RANKS["initial"]}
+    return [said] if said else []
+
+
+def _of_yaml(source: Source, text: str) -> Iterator[Record]:
+    """The records in documents of YAML. A document is a record itself, or holds lists of them."""
+    found, lines = documents(source, text)
+    for document in found:
+        is_map = isinstance(document, dict)
+        if is_map and are_operations([{name: v for name, v in document.items() if not _are(dict, v)}]) and found[1:]:
+            lists = [[document]]
+        elif is_map:
+            yield from _beside(document)
+            lists = [each for _, each in _lists(document)]
+            lists = [each for each in lists if are_operations(each)] or lists
+        else:
+            lists = [[] if document is None else document if isinstance(document, list) else [document]]
+        for record in chain.from_iterable(lists):
+            if not isinstance(record, dict):
+                raise source.blame(
+                    f"{shorten(json.dumps(record))}, in the list of operations, is not a map with fields"
+                )
+            source.number = lines[id(record)]
+            yield record

@@ -1,0 +1,206 @@
+"""Records in a table of text: CSV, TSV, and what spreadsheets make of them."""
+
+import csv
+import re
+from ast import literal_eval
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from io import StringIO
+from itertools import islice
+from typing import Any, Final
+
+import msgspec
+
+from ..field_names import NAMES
+from ..vocabulary import normalize_name, words
+from .lines import UNDECODABLE, Record, Source, left_out
+from .times import ROUNDED
+
+NOTHING: Final = words(r"null None none nil NULL NaN nan NA <NA> NaT N/A undefined \N") | {""}
+"""What people and pandas write into a cell that is empty."""
+
+_LEAST: Final = 3
+"""How many columns a history has at least: who, what and when."""
+
+_BOXES: Final = str.maketrans("│┆║─═┌┬┐├┼┤└┴┘╞╪╡", "|||--++++++++++++")
+_BOXED: Final = re.compile(r"(?m)^\s*[│║┌├╞─═]")
+_KEPT: Final = 1 << 16
+"""Of how many different cells the values are kept, because most cells come again."""
+_LONGEST_CELL: Final = 2**31 - 1
+_COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
+_FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
+_INITIAL: Final = re.compile(r"""(?i)\binitial(?:ly|[ _-]?value|[ _-]?state)?\s*(?:is|[:=])?\s*(-?\d+\b|"[^"\n]*")""")
+
+
+def header_of(text: str) -> tuple[str, int] | None:
+    """The delimiter of the table in the text, and the line (from 0) of its header; None if there is no table.
+
+    Lines above it that have fewer cells, such as a title, are no header. A comment is one if data follows, as in numpy.
+    """
+    beginning = [*islice(_lines(text), 20)]
+    lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
+    bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
+    for delimiter in sorted(",\t;|", key=lambda each: _frequency(each, bare), reverse=True):
+        for number, line in lines.items():
+            if len(cells := [cell.strip() for cell in line.split(delimiter) if cell.strip()]) >= _LEAST:
+                counts = [each.count(delimiter) for each in beginning]
+                return delimiter, counts.index(counts[number]) if any(map(str.isdecimal, cells)) else number
+    names = {normalize_name(cell)[0] for cell in next(iter(lines.values()), "").split()}
+    is_header = len(names) >= _LEAST and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
+    return (" ", min(lines)) if is_header else None
+
+
+def _frequency(delimiter: str, lines: list[str]) -> tuple[int, int]:
+    """In how many lines a delimiter makes enough cells, and how often it is in one line at most.
+
+    A delimiter is in every line. The commas of `values (1, 10), (2, 20)` are many, but only in some lines.
+    """
+    counts = [line.count(delimiter) for line in lines]
+    return sum(count >= _LEAST - 1 for count in counts), max(counts, default=0)
+
+
+def rows(source: Source, text: str) -> Iterator[Record]:
+    """The rows as records, with cells as `value_of` types them. While one is looked at, `source.number` is its line.
+
+    Raises `HistoryError` for a row that is longer than the header, and for a table that was printed in part.
+    """
+    if not (found := header_of(text := text.translate(_BOXES) if _BOXED.search(text[:10_000]) else text)):
+        return
+    (delimiter, first), lines, comments = found, [*_lines(text)], []
+    csv.field_size_limit(_LONGEST_CELL)
+    if said := _INITIAL.search("".join(lines[:first])):
+        yield {"initial": value_of(said[1])}
+    reader = csv.reader(lines[first:], delimiter=delimiter, skipinitialspace=True)
+    try:
+        header = next(reader)  # which comes again where files were put together
+        names = [name.strip("# ") for name in header]
+        if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
+            names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
+        has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
+        names, typed = _distinct(names, delimiter), _Cells(delimiter)
+        for row in reader:
+            if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
+                next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
+            cells = [*map(str.strip, row)]
+            is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
+            if not is_usual and _is_comment(row, len(names)):
+                comments.append(source.number)
+            elif is_usual or (row != header and _has_record(source, row, len(names), delimiter)):
+                record = dict(zip(names, map(typed.__getitem__, cells), strict=False))
+                record.pop("", None)
+                if not typed.spelled.isdisjoint(cells):
+                    source.note_spellings(zip(names, cells, strict=False), record)
+                yield nested(record) if has_inner else record
+            source.number = first + 1 + reader.line_num
+    except csv.Error as error:
+        raise source.blame(f"malformed table: {error}: close each quotation mark in this row") from None
+    source.warnings += left_out(comments)
+
+
+class _Cells(dict[str, Any]):
+    """The values of the texts in a table's cells. `spelled` has the texts of fractions, truths and null."""
+
+    def __init__(self, delimiter: str) -> None:
+        self.delimiter = delimiter
+        self.spelled: set[str] = set()
+
+    def __missing__(self, text: str) -> Any:
+        value = cell_of(text, self.delimiter)
+        if isinstance(value, list | dict):  # no two records share one
+            return value
+        if text and not text.isdecimal() and not isinstance(value, str):
+            self.spelled.add(text)
+        if len(self) < _KEPT:
+            self[text] = value
+        return value
+
+
+def _is_comment(row: list[str], width: int) -> bool:
+    return 0 < len(row) < width and row[0].startswith("#") and not any(each.strip()[:1].isdecimal() for each in row[1:])
+
+
+def _has_record(source: Source, row: list[str], width: int, delimiter: str) -> bool:
+    """Whether a row is neither empty, nor a rule, nor a footer. Raises `HistoryError` if it does not fit the header."""
+    cells = [*map(str.strip, row)]
+    if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
+        raise source.blame("rows are missing here: save the whole table, as with to_csv")
+    if not "".join(cells).strip("-:+") or (len(row) < width and _FOOTER.match(row[0])):
+        return False
+    if any(cells[width:]) or (delimiter == " " and sum(map(bool, row)) < width):
+        raise source.blame(f"{len(row)} cells, but the header has {width}: quote cells that contain {delimiter!r}")
+    return True
+
+
+def _lines(text: str) -> Iterator[str]:
+    """The lines with their ends. Unlike `str.splitlines`, a form feed or U+2028 in a cell ends no line."""
+    return StringIO(text, newline="")
+
+
+def _distinct(names: list[str], delimiter: str) -> list[str]:
+    """The names of the columns, each different, so that no column hides another one.
+
+    Columns without a name are read too, but for the numbers of the rows at the left and the edges of a printed table.
+    """
+    found: list[str] = []
+    for place, name in enumerate(names):
+        is_edge = delimiter in " |" or not any(names[:place])
+        found.append(f"column {place + 1}" if (name in found if name else not is_edge) else name)
+    return found
+
+
+def cell_of(text: str, delimiter: str = ",") -> Any:
+    """The value in a cell. A table cannot tell "5" from 5, so texts in lists and maps are typed as cells are."""
+    found = value_of(text, delimiter)
+    if type(found) is dict:
+        return {name: _typed(each) for name, each in found.items()}
+    return [*map(_typed, found)] if type(found) is list else found
+
+
+def _typed(value: Any) -> Any:
+    return value_of(value) if type(value) is str and value.isdecimal() else value
+
+
+def nested(row: Record) -> Record:
+    """The row with records in it, where columns are called as pandas calls the fields of those: `args.value`."""
+    found: Record = {}
+    for name, value in row.items():
+        *outer, last = name.split(".")
+        if outer and value is None:
+            continue
+        held = found
+        for each in outer:
+            if held.get(each) is None:
+                held[each] = {}
+            if not isinstance(held := held[each], dict):
+                return row
+        if value is not None or last not in held:
+            held[last] = value
+    return found
+
+
+def value_of(cell: str, delimiter: str = ",") -> Any:
+    """The value that a text stands for: null, a truth, a number (an integer if it is whole), a list, or the text."""
+    is_integer = len(cell) < 19 and cell.isdecimal() and cell.isascii() and cell[0] != "0"
+    return int(cell) if is_integer else _value_of(cell, delimiter)  # times seldom come again, so they are not kept
+
+
+@lru_cache(1 << 16)
+def _value_of(cell: str, delimiter: str) -> Any:
+    if cell in NOTHING:
+        return None
+    if cell[0].isalpha() and len(cell) > len("false") and not cell[-1].isspace():
+        return cell
+    if cell[0].isdecimal():
+        if ROUNDED.fullmatch(cell) or re.fullmatch(r"[0-9]+[eE][0-9]+", cell):  # an id: programs write `1e+20`
+            return cell
+        if re.fullmatch(r"[0-9]{1,3}(?:,[0-9]{3}){2,}", cell):
+            return int(cell.replace(",", ""))
+    if delimiter == ";" and re.fullmatch(r"[+-]?[0-9]+,[0-9]+", cell):
+        cell = cell.replace(",", ".")
+    with suppress(*UNDECODABLE):
+        value = msgspec.json.decode(cell.lower() if cell.lower() in ("true", "false") else cell)
+        return int(value) if isinstance(value, float) and value.is_integer() else value
+    with suppress(*UNDECODABLE, TypeError, SyntaxError, MemoryError):
+        return literal_eval(cell) if cell[0] in "[({" else cell
+    return cell

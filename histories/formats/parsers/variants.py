@@ -1,0 +1,121 @@
+"""Turns variants of enums, typed values and calls in one text into plain fields.
+
+{"op": "put", "args": ["x", 3]}    {"op": {"Put": {"key": "x", "value": 3}}, "result": {"Ok": null}}
+"""
+
+import re
+from functools import lru_cache
+from typing import Any, Final
+
+from ...value import SCALARS
+from ..field_names import LISTS, NAMES, RANKS, candidate_meanings
+from ..vocabulary import INVOKE, OPERATIONS, WRITE_OPS, known_meaning, normalize_name, operation, words
+from .lines import Record
+from .tables import value_of
+
+_OPERATION: Final = words(NAMES["f"])
+_TIMES: Final = {*RANKS["call"], *RANKS["return"], *RANKS["time"]} - {*RANKS["output"], *RANKS["input"]}
+_FLAGS: Final = dict.fromkeys(words("ok success succeeded successful"), (False, True))
+_TRUTHS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
+"""What fields say that hold a truth, or 0 or 1 for it."""
+
+_TYPES: Final = words("int long float double string boolean S BOOL")
+"""What values are held by in the JSON of DynamoDB and Avro."""
+
+_CLOCK: Final = re.compile(
+    r"(?i)(epoch_?|tv_?)?sec(ond)?s?(_since_epoch)? (tv_?)?n(ano)?s?(ec(ond)?)?s?(_since_epoch)?"
+)
+"""The names of the two numbers of a clock."""
+
+
+def without_variants(record: Record) -> Record:
+    """The record with the name of each variant as a field of its own."""
+    names = _telling(tuple(record))
+    if not SCALARS.issuperset(map(type, record.values())):
+        names = [name for name, value in record.items() if type(value) not in SCALARS or name in names]
+    for name in names:
+        if type(name) is str and (plain := _plain(normalize_name(name)[0], record[name], record)) is not record[name]:
+            record = record | {name: plain}
+    return record
+
+
+@lru_cache
+def _telling(names: tuple[str, ...]) -> list[str]:
+    """Those fields in which a text, a truth or a number may be a variant."""
+    return [name for name in names if normalize_name(str(name))[0] in _OPERATION | _TRUTHS.keys()]
+
+
+def _plain(field: str, value: Any, record: Record) -> Any:
+    """What the value says in a field of this normal name."""
+    if isinstance(value, str):
+        return _call(value, record) if field in _OPERATION and not value.isalpha() else value
+    if isinstance(value, dict):
+        if (untyped := _without_type(value)) != value:
+            return untyped
+        return _variant(field, *next(iter(value.items()))) if [*map(type, value)] == [str] else value
+    match value:
+        case ["ok" | "error" as kind, held]:  # as Erlang answers
+            return {"value" if kind == "ok" else "error": held}
+        case [f, *args] if field in _OPERATION and isinstance(f, str) and operation(f) in OPERATIONS:
+            return {"op": f, "args": args}
+        case [dict() as named] if field in LISTS and len(named) == 3:  # a transfer
+            return named
+        case [start, end] if field in ("interval", "span", "times"):
+            return {"start": start, "end": end}
+        case [seconds, nanos] if field in _TIMES and type(seconds) is type(nanos) is int:  # as Node's hrtime
+            return seconds * 10**9 + nanos
+    return _TRUTHS[field][value] if field in _TRUTHS and isinstance(value, int) and value in (0, 1) else value
+
+
+def _call(text: str, record: Record) -> Any:
+    """An operation with its arguments, as in `SET x 3` or `write(3)`; the text itself if it is none.
+
+    Beside a field for the value, `get and set` and `write more` are names of two or three words.
+    """
+    f, *args = re.findall(r"[^\s(),]+", text) or [""]
+    if operation(f) not in OPERATIONS or not re.search(r"\w(?:\(|\s+\S)", text):
+        return text
+    given = [value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}]
+    is_other = operation(f) in WRITE_OPS and len(args) == 1 and any(each not in (None, *args) for each in given)
+    is_name = given and "".join(text.split()).isalpha() and (is_other or operation(text) in OPERATIONS)
+    return text if is_name else {"op": f, "args": [*map(value_of, args)]}
+
+
+def _variant(field: str, name: str, held: Any) -> Any:
+    """What a map with one name says, which may be that of a variant."""
+    is_word = type(held) is str or (type(held) is int and name != "Ok")
+    is_flag = (type(held) is bool and name != "Ok") or (is_word and name.lower() in _FLAGS and known_meaning(held))
+    if name in ("Some", "Just", "Optional"):  # of Rust, Haskell and Swift
+        return held
+    if (name.endswith(("Ok", "Success")) or name == "ok") and not is_flag:  # `"ok": true` holds no answer
+        return held if isinstance(held, dict) else {"value": held}
+    if name.endswith(("Err", "Error", "Failure")):
+        return {"error": held}
+    if field in ("event", "type", "kind", "phase") and (
+        (opens := normalize_name(name)[0] in INVOKE) or known_meaning(name)
+    ):
+        return {"type": name, **without_variants({"op" if opens else "result": held})}
+    if field in _OPERATION and operation(name) in OPERATIONS:
+        inputs = held if isinstance(held, dict) else {"args" if isinstance(held, list) else "input": held}
+        return {"op": name, **inputs}
+    return {name: held}
+
+
+def _without_type(value: Any) -> Any:
+    """The value without the objects in it that only say a type, as MongoDB's do, or have the two numbers of a clock."""
+    if not isinstance(value, dict):
+        return value
+    match [*value.items()]:
+        case [(a, seconds), (b, nanos)] if type(seconds) is type(nanos) is int and _CLOCK.fullmatch(f"{a} {b}"):
+            return seconds * 10**9 + nanos
+        case [(b, nanos), (a, seconds)] if type(seconds) is type(nanos) is int and _CLOCK.fullmatch(f"{a} {b}"):
+            return seconds * 10**9 + nanos
+        case [("type", "Buffer"), ("data", list(data))] if all(type(each) is int and 0 <= each < 256 for each in data):
+            return bytes(data).decode(errors="replace")
+        case [("$date", held)]:
+            return moment * 10**6 if isinstance(moment := _without_type(held), int) else moment
+        case [("$numberInt" | "$numberLong" | "N", held)] if re.fullmatch(r"-?[0-9]{1,30}", str(held)):
+            return int(held)
+        case [(kind, held)] if kind in _TYPES:
+            return held
+    return {name: _without_type(held) for name, held in value.items()}

@@ -1,0 +1,148 @@
+"""Histories that are recorded in several files, such as one for each client: finds such files, and joins them."""
+
+import os
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import combinations, pairwise
+
+import msgspec
+
+from splitbrain.errors import HistoryError, UsageError
+
+from . import files
+from .column_functions import distinct
+from .field_mapping import Options
+from .formats.detect import detect
+from .formats.parsers.lines import Record
+from .formats.parsers.records import Records
+from .history import History
+from .operation import Value
+from .store import load_bytes, load_with
+
+
+class _Part(msgspec.Struct, frozen=True):
+    """The facts about a file that show whether it belongs with others."""
+
+    path: str
+    clients: frozenset[int | str]
+    keys: frozenset[Value]
+    span: tuple[int, int]
+    layout: Hashable
+    client_field: str | None
+    is_sequential: bool
+
+    def meets(self, other: "_Part") -> bool:
+        """Whether both use a key, and their times overlap."""
+        overlaps = self.span[0] <= other.span[1] and other.span[0] <= self.span[1]
+        return overlaps and not self.keys.isdisjoint(other.keys)
+
+    def may_belong_with(self, other: "_Part") -> bool:
+        """Files of one named client each need not overlap: a reader may start after the writer has ended."""
+        is_per_client = len(self.clients) == len(other.clients) == 1
+        return self.meets(other) or (is_per_client and not self.keys.isdisjoint(other.keys))
+
+
+def likely_parts(paths: Sequence[str], format: str | None, options: Options) -> Iterator[list[str]]:
+    """Groups of neighbouring files that have different clients, common keys, and overlapping times or one client."""
+    for neighbours in _neighbours(paths):
+        groups: defaultdict[Hashable, list[list[_Part]]] = defaultdict(lambda: [[]])
+        for part in sorted(_candidates(neighbours, format, options), key=lambda each: each.span[0]):
+            runs = groups[part.layout]
+            if any(part.clients & each.clients for each in runs[-1]):
+                runs.append([])  # A client appears again, so another run begins.
+            runs[-1].append(part)
+        for run in (run for runs in groups.values() for run in runs):
+            if any(one.may_belong_with(other) for one, other in combinations(run, 2)):
+                yield sorted(each.path for each in run)
+
+
+def joined(name: str, paths: Sequence[str], format: str | None, options: Options) -> History:
+    """The history in the records of all the files, whose times must come from one clock. Raises `HistoryError`.
+
+    Fields and words are inferred from all records together, because one client may only read what another wrote.
+    """
+    contents = {path: data for path in paths if (data := files.read(path)).strip()}
+    formats = {format or detect(path, data) for path, data in contents.items()}
+    parts = {path: part for path in contents if (part := _part(path, format, options))}
+    share_clients = any(
+        one.clients & other.clients and one.meets(other) for one, other in combinations(parts.values(), 2)
+    )
+    warnings: list[str] = []
+    if formats == {"jepsen"} and not share_clients:
+        lines = [*contents.values()]
+    elif formats and formats <= {"records", "paired", "events", "elle"}:
+        lines = []
+        for path, data in contents.items():
+            source = Records(path, data)
+            for record in source.as_written():
+                lines.append(msgspec.json.encode(_with_client(record, parts.get(path), share_clients)))
+            if source.torn:  # Another client may have seen the effect of the lost record.
+                raise source.torn
+            warnings += [f"{path}: {each}" for each in source.warnings]
+    else:
+        raise HistoryError("--join takes records (JSON, CSV, logs), or EDN files with different processes", name)
+    history = load_bytes(name, b"\n".join(lines), format, options)
+    if history.labels.times in ("positions", "none"):
+        raise HistoryError("files without times cannot be joined: record a time for each event", name)
+    return history.with_warnings((*warnings, *history.warnings))
+
+
+def _with_client(record: Record, part: _Part | None, share_clients: bool) -> Record:
+    """The record with a client that no other file has, as when each process numbers its threads from 0."""
+    if part is None:
+        return record
+    if part.client_field is None:
+        return record | {"client": part.path} if part.is_sequential and "client" not in record else record
+    if not share_clients or record.get(part.client_field) == "nemesis":
+        return record
+    if part.client_field not in record and "." in part.client_field:
+        raise HistoryError(f"another file has the same `{part.client_field}`: give each client its own", part.path)
+    return record | {part.client_field: f"{part.path}:{record.get(part.client_field)}"}
+
+
+def _neighbours(paths: Sequence[str]) -> list[list[str]]:
+    """The files of each folder. Those that are alone in theirs, such as `client-1/log.csv`, form one more group."""
+    folders = defaultdict(list)
+    for path in paths:
+        folders[os.path.dirname(path)].append(path)
+    single = [each[0] for each in folders.values() if len(each) == 1]
+    return [each for each in (*folders.values(), single) if len(each) > 1]
+
+
+def _candidates(paths: Sequence[str], format: str | None, options: Options) -> list[_Part]:
+    """The files that may be parts. A collection of whole histories is recognized early, so that few are read twice."""
+    found: list[_Part] = []
+    for path in paths:
+        if (part := _part(path, format, options)) is None:
+            continue
+        if found and len(part.clients & found[-1].clients) > 1:
+            return []
+        if part.clients or part.is_sequential:
+            found.append(part)
+    return found
+
+
+def _part(path: str, format: str | None, options: Options) -> _Part | None:
+    """None unless the file has another recorder's operations with times, and can be read again, unlike a pipe."""
+    if path == "-" or (os.path.exists(path) and not os.path.isfile(path)):
+        return None
+    try:
+        if not (data := files.read(path)).strip() or detect(path, data) in ("splitbrain", "jepsen-log"):
+            return None
+        history = load_with(path, format, options)
+    except (HistoryError, UsageError):  # The check of the file reports it.
+        return None
+    if history.reading is None or not len(history) or history.labels.times in ("positions", "none"):
+        return None
+    columns, fields, names = history.columns, history.reading.fields, dict(history.labels.clients)
+    client_field = next(iter(fields.get("client", ())), None)
+    intervals = zip(columns.invoked, columns.completed, strict=True)
+    return _Part(
+        path=path,
+        clients=frozenset(names.get(each, each) for each in {*columns.process} if client_field),
+        keys=frozenset(columns.values[each] for each in distinct(columns.key)),
+        span=history.span,
+        layout=(os.path.splitext(path)[1].strip("0123456789"), client_field, fields.get("f")),
+        client_field=client_field,
+        is_sequential=all(end <= start for (_, end), (start, _) in pairwise(intervals)),
+    )

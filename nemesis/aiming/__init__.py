@@ -1,1 +1,0 @@
-"""Faults that begin at a point of a traced server's work: the kinds of sites, and the choice among them."""

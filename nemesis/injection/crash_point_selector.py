@@ -1,0 +1,124 @@
+"""Chooses the points of a run at which a server is killed or loses its power (point_kinds.py)."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
+from statistics import median_low
+
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import FaultModel
+
+from ..family import Family
+from ..fault import Fault, Trigger
+from ..plan import Aim
+from ..search_tuning import AT_ONCE, DOWN, FURTHER_TRY, TO_BEGIN
+from ..selection import limit
+from .point_kinds import family_at, rank, repeated_step
+from .primitives import ServerState
+
+
+class CrashPointSelector:
+    """The injector tells it of each point, and lets it `see` the servers. Times are nanoseconds.
+
+    A site is tried while its *level* is below that of the run. Its level is the number of earlier tries, plus one if
+    it is an unlikely site or the server is starting. So new and likely sites come first. `faults` are those chosen.
+    """
+
+    def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
+        self.servers: Mapping[str, ServerState] = {}
+        self.last_writes: dict[str, int] = {}
+        """For each server, when the last write that it acknowledged was invoked, if the world sees that."""
+        self.faults: list[Fault] = []
+        self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
+        self.is_stalled = False
+        """Set while clients wait in vain. Faults at further servers would then only hide the cause."""
+        self.is_held = False
+        """Set until a first blackout. A restart makes all files durable, and would hide those that are never synced."""
+        self.interrupted = ""
+        """The rare step before which the last server was stopped, until that server comes to the step again."""
+        self.kinds = aim.kinds
+        self._aim = aim
+        self._model = model
+        self._groups: Mapping[str, str] = {}
+        self._units = units
+        self._random = stream(seed, "nemesis", "points")
+        self._tried = Counter(dict(aim.tried))
+        self._visits: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
+        self._chosen_at = -TO_BEGIN
+
+    @property
+    def is_done(self) -> bool:
+        return len(self.faults) >= self._aim.most
+
+    @property
+    def last_server(self) -> str:
+        """The server of the last fault; "" if there was none."""
+        at = self.faults[-1].at if self.faults else None
+        return at.node if isinstance(at, Trigger) else ""
+
+    @property
+    def replicas(self) -> list[str]:
+        """The servers of the largest group, or all servers if each is alone in its group."""
+        [(largest, size)] = Counter(self._groups.values()).most_common(1)
+        return [name for name in self.servers if size == 1 or self._groups[name] == largest]
+
+    def see(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
+        """The world has these servers. It keeps their states up to date."""
+        self.servers, self._groups, self._model = servers, groups, self._model.among(groups)
+
+    def choose(self, server: str, site: str, now: int) -> Fault | None:
+        """The server has come to a site. Returns the fault that is to begin there, if any."""
+        self._visits[server, site].append(now)
+        if (server, repeated_step(site)) == (self.last_server, self.interrupted):
+            self.interrupted = ""
+        family = self._family_at(server, site)
+        if family is None or self.is_held or not self._may_stop(server, now) or not self._wants(server, site):
+            return None
+        self._tried[site] += 1
+        self._chosen_at, self.interrupted = now, repeated_step(site)
+        self.faults.append(self._fault(family, server, site))
+        return self.faults[-1]
+
+    def _family_at(self, server: str, site: str) -> Family | None:
+        family = family_at(site, self._aim)
+        return family if family and self._limit(family, server) else None
+
+    def _limit(self, family: Family, server: str) -> int:
+        return limit(family, self._model.tolerance(self._groups[server]))
+
+    def _may_stop(self, server: str, now: int) -> bool:
+        """One server at a time. It may be stopped once more while it recovers."""
+        if self.is_done or now < self._chosen_at + TO_BEGIN or (self.is_stalled and server != self.last_server):
+            return False
+        others = (each for name, each in self.servers.items() if name != server)
+        return self.servers[server].tries <= 1 and all(each.up and not each.tries for each in others)
+
+    def _wants(self, server: str, site: str) -> bool:
+        only = self._aim.only
+        if len(only) > 1:  # The first site is tried in a server that serves, and the next in its recovery from that.
+            step = self.servers[server].tries
+            return step == len(self.faults) % len(only) and site == only[step]
+        if only:
+            return site in only
+        tries = self._tried[site]
+        if site in self._aim.spared or tries + max(rank(site), self.servers[server].tries) >= self.level:
+            return False
+        return not tries or self._random.random() < FURTHER_TRY
+
+    def _fault(self, family: Family, server: str, site: str) -> Fault:
+        at = _trigger(server, site, self._visits[server, site])
+        if family != "power":
+            return Fault(unit=next(self._units), family=family, on="trigger", at=at, lasts=DOWN)
+        # If all servers lose the same write, none can repair the others.
+        sizes = Counter(self._groups.values())
+        hits_all = all(self._limit(family, name) >= sizes[group] for name, group in self._groups.items())
+        on = "all" if hits_all and not self.servers[server].tries else "trigger"
+        loses_all = self._tried[site] % 2  # The other tries keep some sectors, and so tear writes.
+        return Fault(unit=next(self._units), family=family, on=on, at=at, lasts=DOWN, delay=AT_ONCE, rate=loses_all)
+
+
+def _trigger(server: str, site: str, visits: list[int]) -> Trigger:
+    """The trigger for the last of these visits. It counts from halfway to the one before, to fit a shrunk run too."""
+    now = visits[-1]
+    same_time = visits.count(now)
+    after = (visits[-same_time - 1] + now + 1) // 2 if len(visits) > same_time else 0
+    return Trigger(moment="point", node=server, type=site, after=after, n=same_time)

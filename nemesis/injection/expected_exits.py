@@ -1,0 +1,49 @@
+"""Decides whether a server may end by itself. Only a fault that its fault model does not cover excuses that."""
+
+from collections.abc import Container, Sequence
+from typing import Final
+
+from splitbrain.support.units import SECOND
+from splitbrain.systems.system import FaultModel
+
+from ..family import CLOCKS, DISKS, KILLS, STOPS
+from ..fault import Effect, Unit
+from ..selection import tolerates
+from .admission import admit
+from .cluster_state import ClusterState
+from .targets import PER_BILLION
+
+NOTICE: Final = SECOND
+"""The time within which a server notices that skipped time has ended a deadline."""
+
+
+def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
+    """Whether a fault that is about to begin is beyond the model, by its family, its size or its number of servers."""
+    family = unit.fault.family
+    if family in STOPS:
+        return bool(admit(family, unit.nodes, cluster, model)[1])
+    hit = unit.nodes or [name for link in unit.grudge for name in link if name in cluster.groups]
+    tolerances = [model.tolerance(cluster.groups[name]) for name in hit]
+    if family in CLOCKS:
+        bounds = (each.drift * PER_BILLION if family == "clock.drift" else each.jump for each in tolerances)
+        return any(abs(amount) > bound for amount, bound in zip(unit.amounts, bounds, strict=True))
+    return not all(tolerates(each, family, model) for each in tolerances)
+
+
+def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int], now: int) -> str:
+    """The family of the fault that excuses the server's end; "" if none does. `unpromised` are units beyond the model.
+
+    Skipped time is an excuse only if the run has had no other fault, because only then the run is its own proof.
+    """
+    others = [each for each in effects if each.family != "idle"]
+    if not others:
+        return "idle" if any(now < (each.started or 0) + NOTICE for each in effects) else ""
+    kills = (each for each in others if each.family in KILLS and server in each.targets)
+    last_kill = max((each.started or 0 for each in kills), default=0)
+    return next((each.family for each in others if each.unit in unpromised and _outlasts(each, last_kill)), "")
+
+
+def _outlasts(effect: Effect, kill: int) -> bool:
+    """Whether the fault can still matter to a server that was killed at this time: it was active, or has lost data."""
+    may_lose_data = effect.family in (*KILLS, *DISKS)
+    return may_lose_data or effect.stopped is None or effect.stopped >= kill

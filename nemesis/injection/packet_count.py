@@ -1,0 +1,90 @@
+"""Counts the packets between servers, so that a fault can begin in the middle of a protocol."""
+
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
+
+from ..scene import Ending
+from ..search_tuning import REACTION_TIME
+from .primitives import ServerState
+
+
+class _Reaction(NamedTuple):
+    """The last packet that a server got from a peer, and the nodes to which the server has sent since."""
+
+    peer: str
+    sent: int
+    receivers: set[str]
+
+
+class PacketCount:
+    """The world sets `servers`, and calls `hear` for each packet between two of them. Times are nanoseconds."""
+
+    def __init__(self, *, needs_sends: bool = False) -> None:
+        self.needs_sends = needs_sends
+        """Whether a world of external programs must call `hear_send`, which slows down each packet."""
+        self.servers: Mapping[str, ServerState] = {}
+        self.packets: list[tuple[str, str]] = []
+        """The sender and the receiver of each packet of the present count."""
+        self.first_speaker = ""
+        """The first server that sent any packet to a peer during the present count, even one that did not count."""
+        self.responder = ""
+        """The server that last sent a message to a client. Only the simulator of nodes sets this and `replies`."""
+        self.replies: list[str] = []
+        """The message classes with which servers have replied to each other, in the order of their first use."""
+        self._ending: Ending = "packets"
+        self._wanted = self._since = 0
+        self._among: Collection[str] = ()
+        self._reactions: dict[str, _Reaction] = {}
+
+    @property
+    def is_complete(self) -> bool:
+        return len(self.packets) >= self._wanted
+
+    @property
+    def first_sender(self) -> str:
+        return self.packets[0][0] if self.packets else ""
+
+    def begin(self, wanted: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
+        """Count so many packets that these servers send to each other from now on.
+
+        Older packets do not count: those that a cut has held back arrive all at once, and would complete any count.
+        """
+        self.packets, self._wanted, self._among, self._since = [], wanted, among, now
+        self._ending, self.first_speaker = ending, ""
+        self._reactions.clear()
+
+    def hear(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
+        """A packet has arrived, and its handler sends to `receivers`. Returns whether it completes the count."""
+        if self.is_complete or sent < self._since or src not in self._among or dst not in self._among:
+            return False
+        self.first_speaker = self.first_speaker or src
+        if self._counts(receivers):
+            self.packets.append((src, dst))
+        elif self.needs_sends:
+            self._reactions[dst] = _Reaction(src, sent, set())
+        return self.is_complete
+
+    def hear_send(self, src: str, dst: str, sent: int) -> bool:
+        """A server or a client sends a packet. Returns whether that completes the count.
+
+        An external program has no visible handlers. So its packets are attributed to the last packet from a peer,
+        unless too much time has passed or a client has sent it a request since.
+        """
+        if src not in self.servers:
+            self._reactions.pop(dst, None)
+        reaction = self._reactions.get(src)
+        if self.is_complete or reaction is None or sent > reaction.sent + REACTION_TIME:
+            return False
+        reaction.receivers.add(dst)
+        if self._counts(reaction.receivers):
+            self.packets.append((reaction.peer, src))
+            del self._reactions[src]
+        return self.is_complete
+
+    def reply_class(self, index: int) -> str:
+        """One of `replies`. The index wraps around. Empty if there was no reply yet."""
+        return self.replies[index % len(self.replies)] if self.replies else ""
+
+    def _counts(self, receivers: Collection[str]) -> bool:
+        responds = any(name not in self.servers for name in receivers)
+        return self._ending == "packets" or responds or (self._ending == "broadcast" and len(receivers) > 1)

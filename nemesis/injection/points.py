@@ -1,0 +1,59 @@
+"""Counts the moments of the disks of traced servers, and finds the faults that wait for a point (point_kinds.py)."""
+
+from collections import Counter
+
+from ..fault import Trigger, TriggerEvent
+from .armed import ArmedFault
+from .crash_point_selector import CrashPointSelector
+from .point_kinds import FILE, Point, kind_of
+from .suspension_points import STALL
+
+
+class Points:
+    """The part of the injector that follows the files of servers. It counts only between `begin` and `end`."""
+
+    def __init__(self) -> None:
+        self._operations: set[str] = set()
+        self.due: dict[str, tuple[ArmedFault, Point]] = {}
+        """For each server that is held at a point, the fault that begins there."""
+        self._aimer: CrashPointSelector | None = None
+        self._counts: Counter[tuple[str, TriggerEvent, str]] = Counter()
+        self._is_counting = False
+
+    @property
+    def moments(self) -> tuple[Trigger, ...]:
+        """A trigger for each server, moment and site. Its `n` is the count, so each number up to it can fire."""
+        counts = self._counts.items()
+        return tuple(Trigger(moment=moment, node=node, type=type_, n=count) for (node, moment, type_), count in counts)
+
+    @property
+    def operations(self) -> tuple[str, ...]:
+        """The operations on files that were seen, such as `remove snap/#.db`."""
+        return tuple(sorted(self._operations))
+
+    def begin(self, aimer: CrashPointSelector | None) -> None:
+        self._aimer, self._is_counting = aimer, True
+
+    def end(self) -> None:
+        self._aimer, self._is_counting = None, False
+        self.due.clear()
+
+    def count(self, node: str, moment: TriggerEvent, type_: str) -> None:
+        if self._is_counting:
+            self._counts[node, moment, type_] += 1
+
+    def reach(self, node: str, point: Point, waiting: list[ArmedFault], now: int) -> ArmedFault | None:
+        """A server has come to a point. `waiting` are the triggers that match it. Returns the one that fires."""
+        if kind_of(point.site) != STALL:  # Most visits of those are not seen.
+            self.count(node, "point", point.site)
+        if self._is_counting and kind_of(point.site) == FILE:
+            self._operations.add(point.operation)
+        for one in waiting:
+            one.seen += 1
+        fired = next((one for one in waiting if one.seen == one.trigger.n), None)
+        if fired is None and self._aimer and (fault := self._aimer.choose(node, point.site, now)):
+            assert isinstance(fault.at, Trigger)
+            fired = ArmedFault(fault, fault.at, ends=False)
+        if fired is not None:
+            self.due[node] = fired, point
+        return fired

@@ -1,0 +1,223 @@
+"""Decides whether a thread stands at a stall point: because a fault of the plan waits there, or a stall is drawn.
+
+A drawn stall becomes a fault with a trigger, like a written one. So it can be repeated without the others.
+"""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import count
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from splitbrain.support.lists import listed
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import FaultModel
+
+from .. import search_tuning
+from ..family import Family
+from ..fault import Fault, Trigger
+from ..plan import Plan
+from ..selection import limit
+from .file_points import DESTROYING
+from .point_kinds import Point, kind_of
+from .primitives import FaultPrimitives
+from .suspension_points import NEVER, STALL, SuspensionDecision, SuspensionPoint, meanwhile
+from .suspension_sampling import StallDraws
+
+if TYPE_CHECKING:
+    from .injector import FaultInjector
+
+
+def planned_sites(plan: Plan) -> set[str]:
+    """The stall points at which faults of the plan wait."""
+    triggers = (each.at for each in plan.faults if isinstance(each.at, Trigger))
+    return {each.type for each in triggers if each.moment == "point" and kind_of(each.type) == STALL}
+
+
+@dataclass
+class _Standing:
+    server: str
+    point: SuspensionPoint
+    until: int
+    """Before this time the thread surely stands. It goes on by its own clock, shortly before its fault ends."""
+    passed: dict[SuspensionPoint, None] = field(default_factory=dict)
+    """The points that other threads of the server have passed meanwhile, as far as they were seen."""
+    synced: dict[str, None] = field(default_factory=dict)
+    """The same for the files that they have synced."""
+    syncs: int = 0
+    has_seen_checkpoint: bool = False
+    is_doomed: bool = False
+
+
+class ThreadSuspender:
+    """The part of the injector for stalls, until the heal. Times are nanoseconds.
+
+    `model` is None if stalls may go beyond the tolerance. Otherwise a server with a standing thread counts as paused.
+    """
+
+    _injector: "FaultInjector"
+
+    def __init__(self, plan: Plan, model: FaultModel | None, groups: Mapping[str, str], seed: int) -> None:
+        self.has_seen_points = False
+        self.done_at: int | None = None
+        """When the last of a limited number of stalls ends."""
+        self._rules, self._planned = plan.stalls, planned_sites(plan)
+        self._model, self._groups, self._seed = model and model.among(groups), groups, seed
+        self._draws = plan.stalls and StallDraws(plan.stalls, seed)
+        self._first_unit = 1 + max((each.unit for each in plan.faults), default=-1)
+        self._units = count(self._first_unit)
+        self._drawn = 0
+        self._due: dict[tuple[str, str], int] = {}
+        """When the rest of each site ends, by the clock of its server."""
+        self._syncs: Counter[str] = Counter()
+        """The syncs of each server since it last discarded data."""
+        self._standing: dict[int, _Standing] = {}
+        self._explains = 0 < len(plan.stalls.only if plan.stalls else self._planned) <= search_tuning.EXPLAINED_SITES
+        """Whether stalls get their lines of source code, and the work of the other threads."""
+
+    def join(self, injector: "FaultInjector", levers: FaultPrimitives) -> None:
+        self._injector, self._time, self._servers = injector, levers.time, levers.servers.seen
+        assert levers.simulator is not None
+        self._simulator = levers.simulator
+        self._simulator.ask_at_stall_points(self.visit)
+
+    def heal(self) -> None:
+        """No further thread stands."""
+        self._draws, self._planned = None, set()
+        self._due.clear()
+
+    def visit(self, server: str, point: SuspensionPoint, clock: int) -> SuspensionDecision:
+        """A thread has come to a point, in a slice that began at this time of the server's `clock`."""
+        self.has_seen_points = True
+        for each in self._overtaken_at(server):
+            each.passed[point] = None
+        if point.site in self._planned:
+            rests_until, is_wanted = clock + 1, self._may_stop(server, "pause")
+        else:
+            is_wanted = self._draw(server, point, clock)
+            rests_until = self._due.get((server, point.site), NEVER)
+        if not (is_wanted and self._injector.at_point(server, point)):
+            return SuspensionDecision(rests_until=rests_until)
+        fault = self._injector.points.due[server][0].fault
+        if fault.family != STALL:
+            return SuspensionDecision(search_tuning.TO_BEGIN, rests_until, fault.unit)
+        self._standing[fault.unit] = _Standing(server, point, self._time.now + fault.lasts - search_tuning.BEFORE_END)
+        return SuspensionDecision(fault.lasts, rests_until, fault.unit, self._explains)
+
+    def see(self, server: str, point: Point) -> None:
+        """A thread has come to a point of any kind."""
+        call, _, file = point.operation.partition(" ")
+        if call == "sync":
+            self._syncs[server] += 1
+            for each in self._overtaken_at(server):
+                each.synced[file] = None
+                each.syncs += 1
+        elif call in DESTROYING and self._syncs.pop(server, 0) >= search_tuning.SYNCS_OF_CHECKPOINT:
+            for each in self._overtaken_at(server):
+                each.has_seen_checkpoint = True
+
+    def began(self, fault: Fault) -> None:
+        """A fault has begun. Stalls elsewhere give way to a server that is stopped."""
+        if fault.family != STALL:
+            for unit, each in list(self._standing.items()):
+                is_killed = not self._servers[each.server].up
+                if unit in self._injector.effects and (is_killed or not self._is_tolerated(each.server, "pause")):
+                    self._injector.undo(unit)
+                elif is_killed:  # within the slice at whose end the stall would have begun
+                    del self._standing[unit]
+                    self._injector.points.due.pop(each.server, None)
+        elif self._rules and self._rules.endings and fault.unit >= self._first_unit:
+            wait = max(0, fault.lasts - search_tuning.BEFORE_END)
+            self._time.call(wait, self._decide_on_kill, fault.unit, wait)
+
+    def ended(self, unit: int) -> None:
+        """A fault is over. The effect of a stall gets the words for a story."""
+        standing, effect = self._standing.pop(unit, None), self._injector.effects[unit]
+        if standing is None:
+            return
+        self._simulator.end_stall(standing.server, unit)
+        if self._draws and standing.syncs > 1:  # The first may have been under way.
+            self._draws.learn_open(standing.point.site)
+        if effect.place is None or not self._explains:
+            return
+        files = listed("the directory" if each == "." else f"`{each}`" for each in standing.synced)
+        deeds = ", and ".join(filter(None, (meanwhile(standing.point, standing.passed), files and f"synced {files}")))
+        others = "other threads" if " and " in deeds else "another thread"
+        words = standing.point.in_source() + (deeds and f"; meanwhile {others} {deeds}")
+        effect.place = replace(effect.place, words=words)
+
+    def _draw(self, server: str, point: SuspensionPoint, clock: int) -> bool:
+        """Arm a fault for this visit, if a stall is drawn."""
+        due, now = self._due.get((server, point.site), 0), self._time.now
+        if not (self._rules and self._draws) or clock < due:
+            return False
+        has_room = self._drawn != self._rules.most
+        may_stand = has_room and not self._servers[server].tries and self._may_stop(server, "pause")
+        stands, rests = self._draws.draw(
+            server, point, now, may_stand=may_stand, standing=len(self._standing_at(server))
+        )
+        self._due[server, point.site] = min(NEVER, clock + rests)
+        if not stands:
+            return False
+        # No thread has come here since the rest ended. Counting from halfway fits a shrunk run too.
+        at = Trigger(moment="point", node=server, type=point.site, after=max(0, now - (clock - due) // 2))
+        self._injector.arm(Fault(unit=next(self._units), family=STALL, on="trigger", at=at, lasts=stands))
+        self._drawn += 1
+        if self._drawn == self._rules.most:
+            self.done_at = now + stands
+        return True
+
+    def _decide_on_kill(self, unit: int, wait: int) -> None:
+        """A stall is about to end. A kill may show one of two harms; without these, any other kill would do.
+
+        Other threads have synced what this one has half done: the kill must come before it does the rest.
+        A checkpoint has missed this thread's write, and dropped its log: the kill must come after the answer.
+        """
+        assert self._rules is not None
+        standing = self._standing.get(unit)
+        if standing is None:
+            return
+        if not self._rules.after_checkpoints and standing.synced:
+            self._kill(standing, unit, wait)
+        elif standing.has_seen_checkpoint:
+            self._time.call(search_tuning.AFTER_END, self._kill, standing, unit, wait + search_tuning.AFTER_END)
+
+    def _kill(self, standing: _Standing, unit: int, wait: int) -> None:
+        assert self._rules is not None
+        others = self._standing_at(standing.server)
+        is_too_early = self._rules.after_checkpoints and any(each.has_seen_checkpoint for each in others)
+        if standing.is_doomed or is_too_early or self._draws is None:
+            return
+        family = stream(self._seed, "stall", "ending", str(unit)).choice(self._rules.endings)
+        if self._may_stop(standing.server, family) and not self._is_away(standing.server):
+            at, delay = Trigger(moment="start", follows=unit, wait=wait), search_tuning.AT_ONCE * (family == "power")
+            kill = Fault(
+                unit=next(self._units), family=family, on=standing.server, at=at, lasts=search_tuning.DOWN, delay=delay
+            )
+            for each in others:  # One kill ends them all.
+                each.is_doomed = True
+            self._injector.inject(kill)
+
+    def _standing_at(self, server: str) -> list[_Standing]:
+        return [each for each in self._standing.values() if each.server == server]
+
+    def _overtaken_at(self, server: str) -> list[_Standing]:
+        """The stalls for which a step of the server now is surely that of another thread."""
+        return [each for each in self._standing_at(server) if self._time.now < each.until]
+
+    def _may_stop(self, server: str, family: Family) -> bool:
+        return server not in self._injector.points.due and self._is_tolerated(server, family)
+
+    def _is_tolerated(self, server: str, family: Family) -> bool:
+        if self._model is None:
+            return True
+        group = self._groups[server]
+        others = (name for name in self._groups if name != server and self._groups[name] == group)
+        stopped = sum(self._is_away(name) or bool(self._standing_at(name)) for name in others)
+        return stopped < limit(family, self._model.tolerance(group))
+
+    def _is_away(self, name: str) -> bool:
+        server = self._servers[name]
+        return not server.up or server.blocked or server.tries > 0

@@ -1,0 +1,1 @@
+"""Generates a fault schedule from a seed. Start at planner.py."""

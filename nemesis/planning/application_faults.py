@@ -1,0 +1,185 @@
+"""Draws the faults of an application's ordinary day. Each hits one request or one server, while the others go on.
+
+    races    requests and answers are late, so that others overtake them
+    mishaps  they are also lost; a server is killed or deployed while it waits for an answer, or in its first start
+
+A later write repairs a stale cache or row, and so do the requests that test the recovery. So a run may end with
+stragglers: writes that wait until all other requests are over. The checks then follow at once.
+"""
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from random import Random
+from typing import Any, Final
+
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.random_streams import stream
+
+from ..family import Family
+from ..fault import ANY_CLASS, Fault, Trigger, TriggerEvent
+from ..plan import Outline, Plan
+from ..sampling import log_uniform
+from ..selection import limit
+from .long_faults import CALM, long_faults
+from .parameters import Parameters
+
+STYLES: Final = ("other", "mishaps", "races", "mishaps", "races")
+"""Seeds take turns, because a search can afford only a few runs. `other` has long or dense faults."""
+DELAYS, LOSSES, KILLS = 24, 8, 3
+"""The numbers of these faults in a run of the length `USUAL`."""
+USUAL: Final = 30 * SECOND
+SHORT: Final = (700 * MILLISECOND, 2 * SECOND)
+LONG: Final = (2 * SECOND, 20 * SECOND)
+"""Another request overtakes one with a short delay. A long one outlasts a timeout or a lease."""
+BRIEF: Final = 300 * MILLISECOND
+LONGER: Final = 2
+"""Without `--time`, a run of races is so many times longer. It restarts nothing, so its start is its largest cost."""
+LONG_SHARE: Final = 1 / 3
+WINDOW: Final = 6 * SECOND
+"""A fault waits for so long for a request of its kind."""
+DOWN: Final = (100 * MILLISECOND, 2 * SECOND)
+NEXT_REPLICA: Final = 2 * SECOND
+FIRST_WRITES: Final = 8
+"""Kills in the first start come after some of so many writes."""
+STRAGGLERS: Final = (8 * SECOND, 2 * SECOND)
+"""They are caught at most so long before the end. The earlier one also waits longer after it, so it comes last."""
+
+
+def is_everyday(test: Parameters) -> bool:
+    """Whether the default faults of the test's seed are these. The others would come too late for a short suite."""
+    return bool(test.suite) or _style(test) != "other"
+
+
+def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
+    """The plan of a default run that may have these families."""
+    has_mishaps = _style(test) != "races"
+    if not has_mishaps and test.open_ended and not test.suite and test.expected == test.time:
+        test = replace(test, time=LONGER * test.time, expected=LONGER * test.time)
+    day = _Day(test, names, first=0)
+    ends_with_checks = not test.suite and day.random.random() < test.sudden_ends / (2 if has_mishaps else 1)
+    if ends_with_checks:
+        day.add_stragglers()
+    day.add_delays(with_long=has_mishaps)
+    day.add_pause()
+    if has_mishaps:
+        day.add_losses()
+        day.add_kills()
+        day.add_deployment()
+        day.add_kills_in_first_start()
+    has_room = has_mishaps and test.open_ended and not (ends_with_checks or test.suite)
+    time = day.add_long_fault() if has_room else test.time
+    return Plan(tuple(day.faults), Outline(time, ends_with_checks=ends_with_checks))
+
+
+def named_faults(test: Parameters, names: Collection[str], first: int) -> tuple[Fault, ...]:
+    """The faults of requests and the deployments that the user has asked for, numbered from `first`."""
+    day = _Day(test, names, first)
+    day.add_delays(with_long=True)
+    day.add_losses()
+    day.add_deployment()
+    return tuple(day.faults)
+
+
+def _style(test: Parameters) -> str:
+    return STYLES[test.seed % len(STYLES)]
+
+
+class _Day:
+    """Collects `faults`. Each method adds none if their family is not among the `names`."""
+
+    def __init__(self, test: Parameters, names: Collection[str], first: int) -> None:
+        self.faults: list[Fault] = []
+        self.random: Random = stream(test.seed, "nemesis", "everyday faults")
+        self._test, self._names, self._first = test, names, first
+        self._length = test.expected
+
+    def add_stragglers(self) -> None:
+        """The other faults end before them, so that clients are free."""
+        end, self._length = self._length, max(self._length // 2, self._length - STRAGGLERS[0])
+        for lead in STRAGGLERS if "requests.delay" in self._names else ():
+            at = max(self._length, end - int(self.random.uniform(0.5, 1) * lead))
+            rate = self.random.choice((0, 1))
+            self._add("requests.delay", at, end + lead // 5 - at, type=ANY_CLASS, shape="requests", rate=rate)
+
+    def add_delays(self, *, with_long: bool) -> None:
+        for at in self._times("requests.delay", DELAYS // 2 if with_long else DELAYS):
+            delay = self._draw(LONG if with_long and self.random.random() < LONG_SHARE else SHORT)
+            shape = self.random.choice(("requests", "replies") if with_long else ("requests",) * 3 + ("replies",))
+            self._add("requests.delay", at, WINDOW + delay, type=self._kind, shape=shape, delay=delay)
+
+    def add_losses(self) -> None:
+        """A lost answer does more harm than a lost request, because the caller may repeat what has happened."""
+        for at in self._times("requests.loss", LOSSES):
+            shape = self.random.choice(("requests", "replies", "replies"))
+            self._add("requests.loss", at, WINDOW, type=self._kind, shape=shape)
+
+    def add_pause(self) -> None:
+        """It also reaches services that share only files."""
+        for at in self._times("pause", 1):
+            self._add("pause", at, self._draw(SHORT), on="one")
+
+    def add_kills(self) -> None:
+        servers = [name for group in self._groups("kill") for name in group]
+        for at in self._times("kill", KILLS):
+            moment = self._at_answer(",".join(servers), at, "caught")
+            self._add("kill", moment, self._draw(DOWN), on="one" if moment == at else "trigger")
+        for at in self._times("kill", 1):  # A database waits for nobody.
+            self._add("kill", at, self._draw(DOWN), on="one")
+
+    def add_deployment(self) -> None:
+        """Teams deploy their own services. These need the others, so the later a group starts the more it weighs."""
+        groups = self._groups("deploy")
+        for at in self._times("deploy", 1) if groups else ():
+            [[first, *others]] = self.random.choices(groups, [2**place for place in range(len(groups))])
+            early = at // (1 + len(others))  # so that the run has time for the other replicas
+            moment = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")
+            unit = self._add("deploy", moment, DOWN[0], on=first)
+            for name in others:
+                unit = self._add("deploy", Trigger(moment="stop", follows=unit, wait=NEXT_REPLICA), DOWN[0], on=name)
+
+    def add_kills_in_first_start(self) -> None:
+        if "kill" in self._names:
+            for writes in sorted(self.random.sample(range(1, FIRST_WRITES + 1), KILLS)):
+                self._add("kill", Trigger(moment="first_start", n=writes), DOWN[0], on="trigger")
+
+    def add_long_fault(self) -> int:
+        """It comes last, so that no restart revives a worker that it has stopped for good. Returns the new end."""
+        if (plan := long_faults(self._test)) is None:
+            return self._test.time
+        fault = max(plan.faults, key=lambda each: each.lasts)
+        at = self._test.time + WINDOW
+        self._add(fault.family, at, fault.lasts, on=fault.on, shape=fault.shape)
+        return at + fault.lasts + CALM[0]
+
+    @property
+    def _kind(self) -> str:
+        """A suite seldom repeats a request, so its faults take whichever comes next."""
+        return "" if self._test.suite else ANY_CLASS
+
+    def _at_answer(self, on: str, at: int, moment: TriggerEvent) -> int | Trigger:
+        """Delays an answer on these links, so that a fault can come in the middle of a server's work.
+
+        At the moment `caught`, the answer is on its way. At `stop` it has arrived, or none has come in time.
+        """
+        if "requests.delay" not in self._names:
+            return at
+        unit = self._add("requests.delay", at, WINDOW, on=on, type=self._kind, shape="replies", delay=BRIEF)
+        return Trigger(moment=moment, follows=unit, after=at)
+
+    def _groups(self, family: Family) -> list[list[str]]:
+        """The servers of each group that the family may hit, in the order of their start."""
+        groups, model = self._test.groups, self._test.model.among(self._test.groups)
+        allowed = [group for group in dict.fromkeys(groups.values()) if limit(family, model.tolerance(group))]
+        return [[name for name in groups if groups[name] == group] for group in allowed]
+
+    def _times(self, family: Family, usual: int) -> Iterator[int]:
+        count = max(1, round(usual * self._length / USUAL)) if family in self._names else 0
+        yield from sorted(int(self.random.uniform(0.05, 0.95) * self._length) for _ in range(count))
+
+    def _draw(self, bounds: tuple[int, int]) -> int:
+        return int(log_uniform(self.random, *bounds))
+
+    def _add(self, family: Family, at: int | Trigger, lasts: int, **fields: Any) -> int:
+        unit = self._first + len(self.faults)
+        self.faults.append(Fault(unit=unit, family=family, at=at, lasts=lasts, **fields))
+        return unit

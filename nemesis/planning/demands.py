@@ -1,0 +1,139 @@
+"""Draws the faults that demand more of a system than to survive a schedule of episodes.
+
+Each has a source of chance of its own, so the schedule of a seed is the same with and without them.
+"""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
+from random import Random
+
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.system import FaultModel
+
+from ..fault import Fault, Trigger
+from ..sampling import log_uniform
+from ..selection import limit, promises_answers
+
+SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
+"""The share of runs of the swarm in which each takes part."""
+
+RARE_KILLS = 8
+"""The number of kills in rare handlers in a run, at most."""
+FOLLOWERS = 1 / 2
+"""The share of runs with such kills in which they spare the leaders."""
+DOWN = (5 * MILLISECOND, 300 * MILLISECOND)
+"""How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
+RARE = (1, 2)
+"""A sequence of writes is rare until it came this often for each server."""
+COMMON = 1_000_000
+OLD_RATE = (0.2, 1.0)
+PATIENCE = 5000 * MILLISECOND
+"""Stands for the failover time of a system that has none."""
+
+
+@dataclass(frozen=True)
+class Draw:
+    """The servers and their fault model, the first free unit, and the expected length of the fault phase.
+
+    `overtime` is the longest time that outages add to it."""
+
+    model: FaultModel
+    servers: int
+    first: int
+    duration: int
+    overtime: int
+    random: Random
+
+
+def demands(
+    names: Collection[str],
+    schedule: Sequence[Fault],
+    *,
+    model: FaultModel,
+    groups: Mapping[str, str],
+    duration: int,
+    root: int,
+    swarm: bool,
+    overtime: int = 0,
+) -> tuple[Fault, ...]:
+    """The faults of these names, to be added to the schedule. The `swarm` draws which names take part."""
+    first = 1 + max((fault.unit for fault in schedule), default=-1)
+    model = model.among(groups)
+    drawn: list[Fault] = []
+    for name, draw in _DRAW.items():
+        random = Random(f"{root} {name}")
+        if name in names and (random.random() < SHARES[name] or not swarm):
+            drawn += draw(Draw(model, len(groups), first + len(drawn), duration, overtime, random))
+    return tuple(drawn)
+
+
+def _between_writes(draw: Draw) -> list[Fault]:
+    """Kills in handlers that write several times: a few in any such handler, the others in rare ones.
+
+    The first kill waits from the start, so that handlers are counted from then on. When the later ones begin to wait,
+    the common handlers are known. Some runs spare the leaders, since a new leader may repair the damage.
+
+    Clients hardly see the state of a follower, or of a disk. So after a kill in a rare handler all servers restart once
+    more after the heal, and clients ask again.
+    """
+    random = draw.random
+    down = log_uniform(random, *DOWN) * draw.model.tempo
+    faults: list[Fault] = []
+
+    def kill(at: Trigger, on: str) -> int:
+        lasts = int(down * random.uniform(0.5, 1.5))
+        faults.append(Fault(unit=draw.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
+        return faults[-1].unit
+
+    for after in (0, int(draw.duration * random.uniform(0.3, 1))):
+        kill(Trigger(moment="writes", n=COMMON, after=after), "trigger")
+    followers = draw.servers > 1 and random.random() < FOLLOWERS
+    rare = Trigger(
+        moment="writes",
+        n=random.randint(*RARE) * draw.servers,
+        after=int(draw.duration * random.uniform(0.1, 0.5)),
+        node="followers" if followers else "",
+    )
+    first, *_ = (kill(rare, "trigger") for _ in range(RARE_KILLS))
+    kill(Trigger(moment="served", follows=first), "all")
+    return faults
+
+
+def _old_messages(draw: Draw) -> list[Fault]:
+    """One fault from the start, since only messages that arrived while it was active can be repeated."""
+    rate = round(log_uniform(draw.random, *OLD_RATE), 4)
+    return [Fault(unit=draw.first, family="old-messages", at=0, lasts=draw.duration + draw.overtime, rate=rate)]
+
+
+def _patient_clients(draw: Draw) -> list[Fault]:
+    """Without the promise of an answer, clients wait only for long enough to see an old leader return."""
+    timeout = 0 if promises_answers(draw.model) else 2 * (draw.model.failover or PATIENCE)
+    lasts = 2 * draw.duration + draw.overtime
+    return [Fault(unit=draw.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
+
+
+def _away(draw: Draw) -> list[Fault]:
+    """The leaders go away, then others. So each server is needed once."""
+    model = draw.model
+    if model.liveness is None:
+        return []
+    paused = any(each.away and limit("pause", each) for each in model.groups.values())
+    return [
+        Fault(
+            unit=draw.first + turn,
+            family="pause" if paused else "kill",
+            at=Trigger(moment="served", wait=model.repair),
+            lasts=2 * model.liveness,
+            on=on,
+            until=Trigger(moment="served"),
+        )
+        for turn, on in enumerate(("all", f"others:{draw.first}"))
+    ]
+
+
+_DRAW: Mapping[str, Callable[[Draw], list[Fault]]] = {
+    "between-writes": _between_writes,
+    "old-messages": _old_messages,
+    "patient-clients": _patient_clients,
+    "away": _away,
+}

@@ -1,0 +1,88 @@
+"""The pattern `late-answers`: a leader that was replaced receives answers from the time when it still led.
+
+    leader → others    ▓▓▓░░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░     ▓ held   ░ open
+    follower → leader  ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░░░░░
+    successor → leader ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░
+    the leader               |--- paused ---|
+
+The first hold lets the leader's requests pile up, so that many answers are under way when it is paused. Its later
+messages are held too, because any answer to them would tell it that it was replaced.
+"""
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+from splitbrain.support.units import MILLISECOND
+
+from ..family import Family
+from ..fault import Fault, Trigger, TriggerEvent
+from ..sampling import log_uniform
+from .patterns import PatternContext
+
+STEP: Final = (30 * MILLISECOND, 80 * MILLISECOND)
+"""The time between two steps of an episode. It is below an election timeout, and above a round trip."""
+TIMEOUT: Final = (60 * MILLISECOND, 120 * MILLISECOND)
+"""After this time clients give up while the leader is paused. Otherwise they would all wait in old operations."""
+PAUSE: Final = (1500 * MILLISECOND, 3000 * MILLISECOND)
+"""The length of the pause if no other server is seen to lead."""
+PACE: Final = (5_000, 50_000)
+"""Bytes a second. The leader must handle one old answer before the next arrives."""
+GAP: Final = 300 * MILLISECOND
+"""The quiet time before each episode."""
+
+
+@dataclass(frozen=True)
+class _Timing:
+    step: int
+    timeout: int
+    pause: int
+    pace: int
+
+
+def late_answers(stage: PatternContext) -> list[Fault]:
+    """Episodes until the end of the stage. Each begins when the one before it is over."""
+    timing = _Timing(*(int(log_uniform(stage.random, *bounds)) for bounds in (STEP, TIMEOUT, PAUSE, PACE)))
+    faults: list[Fault] = []
+    for earliest in range(GAP, max(stage.end, GAP + 1), 2 * GAP):
+        first = stage.first + len(faults)
+        at = Trigger(moment="stop", follows=first - 1, wait=GAP, after=earliest) if faults else earliest
+        faults += _episode(stage, timing, first, at, earliest)
+    return faults
+
+
+def _episode(stage: PatternContext, timing: _Timing, first: int, at: int | Trigger, earliest: int) -> list[Fault]:
+    """The faults of one episode. The last of them ends last."""
+    step, followers = timing.step, len(stage.groups) - 1
+    longest = timing.pause + (followers + 4) * step
+    leader, others, pause = f"unit:{first}", f"others:{first}", first + 1
+    faults: list[Fault] = []
+
+    def add(family: Family, on: str, at: int | Trigger, lasts: int = longest, **fields: Any) -> None:
+        faults.append(Fault(unit=first + len(faults), family=family, on=on, at=at, lasts=lasts, **fields))
+
+    def after(moment: TriggerEvent, unit: int, wait: int = 0) -> Trigger:
+        return Trigger(moment=moment, follows=unit, wait=wait, after=earliest)
+
+    def scaled(time: float) -> int:  # the schedule applies the tempo only to the start and the length of a fault
+        return int(time * stage.model.tempo)
+
+    def resumed(steps: float) -> Trigger:
+        return Trigger(moment="stop", follows=pause, wait=scaled(steps * step))
+
+    answers = pause + 2
+    add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=answers))
+    replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
+    add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
+    add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))
+    add("links.hold", f"{others} > {leader}", after("start", first, step), bandwidth=timing.pace, until=resumed(0.5))
+    for turn in range(1, followers):
+        senders = f"rest:{faults[-1].unit}"
+        add(
+            "links.hold",
+            f"{senders} > {leader}",
+            after("stop", pause),
+            bandwidth=timing.pace,
+            until=resumed(turn + 0.5),
+        )
+    add("links.hold", f"{leader} > {others}", after("start", pause), until=resumed(followers + 0.5))
+    return faults

@@ -1,0 +1,77 @@
+"""A fault schedule that cuts off one leader after another, and gives each deposed leader something to get wrong.
+
+Old messages cross the partitions. If the system has administrative operations, one is requested as each partition
+begins, so that it stays uncommitted. Independent random faults rarely line up in these ways.
+"""
+
+from random import Random
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import stream
+
+from ..fault import Fault
+from ..plan import Outline
+from ..sampling import log_uniform
+from ..selection import SWARM, demanded, parse
+from .outages import QUICK
+from .parameters import Parameters
+from .schedule import LONGER, SECTION
+
+SHARE: Final = 1 / 8
+"""The share of short runs with default faults that get this schedule."""
+SHARE_WITH_ADMIN: Final = 1 / 4
+"""The same for systems with administrative operations. Their schedule has two variants, with and without a crash."""
+SHAPES: Final = ("with-one", "with-one", "isolate", "sides")
+"""A run uses one of these. A deposed leader can do the most harm if it keeps a follower."""
+LASTS, GAP = (0.4, 1.0), (0.1, 0.3)
+"""The length of a partition and of the time between two, relative to the system's failover time."""
+INTERVAL: Final = (10 * MILLISECOND, 40 * MILLISECOND)
+"""The time between two rounds of redelivery."""
+WITH_CRASH: Final = 1 / 2
+"""The share of runs with administrative operations in which a server first stops for good."""
+
+
+def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
+    """The schedule, or nothing if the test or its seed gets the usual one."""
+    is_default = test.faults == SWARM and not (test.schedule or test.has_requests)
+    is_short = outline.outages is None and test.expected < SECTION
+    if not (is_default and is_short and test.tells_roles and test.servers >= 3 and _can_redeliver(test)):
+        return ()
+    model = test.model.among(test.groups)
+    names = {*parse(SWARM, model), *demanded(SWARM, model)}
+    random = stream(test.seed, "nemesis", "leader partitions")
+    share = SHARE_WITH_ADMIN if "admin" in names else SHARE
+    if not {"partition", "old-messages"} <= names or random.random() >= share:
+        return ()
+    faults = _partitions(test, names, random)
+    return (*faults, *redelivery(test, len(faults)))
+
+
+def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
+    """The fault that delivers old messages across partitions for the whole run, if the test can have it."""
+    if not _can_redeliver(test):
+        return ()
+    interval = int(log_uniform(stream(test.seed, "nemesis", "redelivery"), *INTERVAL) * test.model.tempo)
+    lasts = LONGER * test.expected
+    return (Fault(unit=unit, family="old-messages", shape="servers", at=0, lasts=lasts, rate=1.0, delay=interval),)
+
+
+def _can_redeliver(test: Parameters) -> bool:
+    return test.version >= 6 and test.is_inspected and not test.is_service
+
+
+def _partitions(test: Parameters, names: set[str], random: Random) -> list[Fault]:
+    failover = test.model.failover or QUICK
+    shape = random.choice([each for each in SHAPES if each != "with-one" or test.servers > 4])
+    faults: list[Fault] = []
+    at = int(failover * random.uniform(*LASTS))
+    if {"admin", "crash"} <= names and random.random() < WITH_CRASH:
+        faults.append(Fault(unit=0, family="crash", on="one", at=at // 2, lasts=failover))
+    while at < LONGER * test.expected:
+        lasts, gap = (int(failover * random.uniform(*bounds)) for bounds in (LASTS, GAP))
+        faults.append(Fault(unit=len(faults), family="partition", on="primaries", shape=shape, at=at, lasts=lasts))
+        if "admin" in names:
+            faults.append(Fault(unit=len(faults), family="admin", at=at, lasts=lasts + gap // 2))
+        at += lasts + gap
+    return faults

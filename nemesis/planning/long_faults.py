@@ -1,0 +1,77 @@
+"""Draws the plans of an application that have a few long faults on one group, with calm between them.
+
+A dense schedule restarts every server within seconds, and so it hides a worker that has stopped for good. Its faults
+also end before a library gives up reconnecting, or before a lease runs out.
+"""
+
+from collections.abc import Collection
+from random import Random
+from typing import Final
+
+from splitbrain.support.units import SECOND
+from splitbrain.systems.random_streams import stream
+
+from ..family import Family
+from ..fault import Fault
+from ..plan import Outline, Plan
+from ..sampling import log_uniform, weighted
+from ..selection import SWARM, limit, parse
+from .parameters import Parameters
+
+SHARE, FORMER_SHARE = 3 / 4, 1 / 2
+"""The share of an application's simulated default runs that have such a plan, among those without everyday faults."""
+COUNTS: Final = {1: 3, 2: 3, 3: 2, 4: 1}
+FAMILIES: Final[dict[Family, int]] = {"kill": 2, "pause": 1, "partition": 1}
+"""The numbers of faults and their families, by weight."""
+FIRST_GROUP: Final = 2
+"""The weight of the group that starts first, against 1 for the others. The others depend on it."""
+LASTS: Final = (2 * SECOND, 60 * SECOND)
+CALM: Final = (3 * SECOND, 8 * SECOND)
+"""The bounds of the length of a fault, and of the time before and after it."""
+LONGEST: Final = 90 * SECOND
+"""The longest fault phase, if the user has given no time."""
+
+
+def long_faults(test: Parameters) -> Plan | None:
+    """The plan of a test whose seed draws this style; None for any other test."""
+    model = test.model
+    is_default = test.faults == SWARM and not (test.schedule or test.has_requests or test.has_upgrade)
+    if test.version < 4 or not (model.application and model.traced and is_default):
+        return None
+    random = stream(test.seed, "nemesis", "long faults")
+    names = parse(test.faults, model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
+    allowed = {group: _families(test, group, names) for group in dict.fromkeys(test.groups.values())}
+    victims = {group: 1 if place else FIRST_GROUP for place, group in enumerate(allowed) if allowed[group]}
+    if random.random() >= (SHARE if test.version >= 5 else FORMER_SHARE) or not victims:
+        return None
+    victim, end = weighted(victims, random), LONGEST if test.open_ended else test.time
+    faults: list[Fault] = []
+    now = int(log_uniform(random, *CALM))
+    for unit in range(weighted(COUNTS, random)):
+        calm = int(log_uniform(random, *CALM))
+        lasts = min(int(log_uniform(random, *LASTS)), end - calm - now)
+        if lasts < LASTS[0]:
+            break
+        family = weighted(allowed[victim], random)
+        on, shape = _targets(test, victim, family, random), "isolate" if family == "partition" else ""
+        faults.append(Fault(unit=unit, family=family, at=now, lasts=lasts, on=on, shape=shape))
+        now += lasts + calm
+    return Plan(tuple(faults), Outline(now if test.open_ended else end)) if faults else None
+
+
+def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Family, int]:
+    """The families that may hit the group, by weight. A partition needs another group that may be cut off from it."""
+    model = test.model.among(test.groups)
+    cuttable = {each for each in test.groups.values() if model.tolerance(each).cut}
+
+    def is_allowed(family: Family) -> bool:
+        return cuttable > {group} if family == "partition" else limit(family, model.tolerance(group)) > 0
+
+    return {family: weight for family, weight in FAMILIES.items() if family in names and is_allowed(family)}
+
+
+def _targets(test: Parameters, group: str, family: Family, random: Random) -> str:
+    """One server of the group, or as many as its tolerance allows."""
+    servers = [name for name in test.names if test.groups[name] == group]
+    most = len(servers) if family == "partition" else limit(family, test.model.among(test.groups).tolerance(group))
+    return ",".join(sorted(random.sample(servers, random.choice((1, min(most, len(servers)))))))

@@ -1,0 +1,167 @@
+"""Draws the plan of a run from its seed: first the outline, then the schedule, the demands and the outages.
+
+Released seeds must go on giving their plans, so the versions of the planner differ here and in the modules that draw.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from splitbrain.systems.random_streams import derive, stream
+
+from ..family import OF_APPLICATIONS
+from ..fault import ANY_CLASS, Fault
+from ..plan import Outline, Plan, Stalls
+from ..search_tuning import LONGEST_STALL, OF_TIMEOUT, SHORTEST_STALL
+from ..selection import NONE, SIMULATED, SWARM, allowed, demanded, is_swarm, parse
+from .application_faults import everyday_plan, is_everyday, named_faults
+from .combinations import combined
+from .connection_errors import with_connection_errors
+from .demands import demands
+from .leader_partitions import leader_partitions, redelivery
+from .long_faults import long_faults
+from .outages import MARGIN, QUICK, Target, outages, slow_outages
+from .outline import outline_of
+from .parameters import Parameters
+from .scenarios import scenarios
+from .schedule import OVERTIME, upgrades
+from .schedule import plan as schedule
+
+
+def draw_plan(test: Parameters) -> Plan:
+    """The plan of a test. Raises UsageError if its faults do not exist, or are beyond the fault model."""
+    is_application = test.model.application and test.model.traced
+    if is_application and test.version >= 5 and not test.schedule:
+        return _of_application(test)
+    return with_connection_errors(_usual(test), test)
+
+
+def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:
+    """The plan of a test with these faults in place of the drawn ones. Releases up to 0.5 stored only the faults."""
+    outline = outline_of(test)
+    return Plan(faults, outline, _drawn(test, outline).traffic if outline.scenarios else ())
+
+
+def _of_application(test: Parameters) -> Plan:
+    """A suite that fails by itself gets no faults, because they would excuse its failure."""
+    model = test.model.among(test.groups)
+    if test.suite == 0:
+        return Plan((), Outline(test.time))
+    if test.faults == SWARM:
+        if is_everyday(test) and not (test.has_requests or test.has_upgrade):
+            return everyday_plan(test, allowed(model))
+        # Without a leader, `late-answers` would only stop all work, and cut the clients short.
+        return _usual(replace(test, model=replace(test.model, holds=test.tells_roles)))
+    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    others = [each for each in test.faults.split(",") if each.strip() not in ("requests", *OF_APPLICATIONS)]
+    plan = _usual(replace(test, faults=",".join(others) or NONE))
+    everyday = named_faults(test, allowed(model) if is_swarm(test.faults) else names, _next_unit(plan.faults))
+    return structs.replace(plan, faults=plan.faults + everyday)
+
+
+def _usual(test: Parameters) -> Plan:
+    if plan := long_faults(test):
+        return plan
+    outline = outline_of(test)
+    if faults := leader_partitions(test, outline):
+        return Plan(faults, outline)
+    plan = Plan(test.schedule, outline) if test.schedule else _drawn(test, outline)
+    if not test.has_upgrade or any(fault.family == "upgrade" for fault in plan.faults):
+        return plan
+    rolling = upgrades(test.names, test.expected, _next_unit(plan.faults), test.model.tempo)
+    return structs.replace(plan, faults=plan.faults + rolling)
+
+
+def stalls_for(timeout: int) -> Stalls:
+    """The usual stalls for clients with this timeout (nanoseconds)."""
+    longest = min(LONGEST_STALL, int(timeout * OF_TIMEOUT))
+    return Stalls(min(SHORTEST_STALL, longest), longest)
+
+
+def _drawn(test: Parameters, outline: Outline) -> Plan:
+    faults = _schedule(test, outline)
+    model = test.model.among(test.groups)
+    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    target = Target(model, test.names, test.tells_roles, outline.scale)
+    if not outline.scenarios:
+        faults += _last_partition(test, faults)
+        faults += _outages(test, outline, names, target, _next_unit(faults))
+        if "old-messages" in names:
+            faults += redelivery(test, _next_unit(faults))
+        return Plan(faults, outline, stalls=stalls_for(test.timeout) if "stall" in names else None)
+    random = stream(test.seed, "nemesis", "outages")
+    further, traffic = scenarios((*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random)
+    return Plan(faults + further, outline, traffic)
+
+
+def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
+    """The faults that have a time or a trigger of their own, and the demands after them."""
+    model = replace(test.model, tempo=test.model.tempo * outline.stretch)
+    duration = test.expected if outline.stretch == 1 else int(test.expected * outline.stretch)
+    faults = schedule(
+        NONE if outline.scenarios else test.faults,
+        model=model,
+        groups=test.groups,
+        # A service handles all kinds of packets, but sends only some.
+        messages=(ANY_CLASS,) if test.is_service and test.version > 1 else test.messages,
+        duration=duration,
+        random=stream(test.seed, "nemesis", "plan"),
+        beyond_tolerance=test.beyond_tolerance,
+        version=test.version,
+    )
+    names = _demanded(test)
+    if outline.scenarios:  # They place such kills themselves.
+        names = [name for name in names if name != "between-writes"]
+    return faults + demands(
+        names,
+        faults,
+        model=model,
+        groups=test.groups,
+        duration=duration,
+        root=derive(test.seed, "nemesis", "demands"),
+        swarm=is_swarm(test.faults),
+        overtime=(outline.outages or 0) * MARGIN * outline.scale,
+    )
+
+
+def _last_partition(test: Parameters, faults: Sequence[Fault]) -> tuple[Fault, ...]:
+    """A partition that leaves a majority, and outlasts a failover, at a time when all other faults are over.
+
+    Only a run comes to it whose clients were seldom served, because the others have used up their operations.
+    """
+    families = {fault.family for fault in faults}
+    if test.version < 5 or not test.model.last_partition or "partition" not in families:
+        return ()
+    failover = test.model.failover or QUICK
+    at = max(int(OVERTIME * test.expected), *(fault.begins for fault in faults if not fault.after_heal)) + failover // 2
+    # Where servers are gone for good, the others may have no majority without the leader. It loses clients instead.
+    shape = "clients" if "crash" in families else "isolate"
+    return (Fault(unit=_next_unit(faults), family="partition", on="primaries", shape=shape, at=at, lasts=failover),)
+
+
+def _demanded(test: Parameters) -> Collection[str]:
+    """The families and patterns that may be added to the test's schedule, in its world."""
+    if is_swarm(test.faults) and test.version == 1:
+        return ()
+    names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
+    return [name for name in names if name not in SIMULATED or test.is_inspected]
+
+
+def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: Target, first: int) -> tuple[Fault, ...]:
+    """The faults that wait for a failover, and those that combine with them, numbered from `first`."""
+    if test.version == 1:
+        return ()
+    random = stream(test.seed, "nemesis", "outages")
+    if outline.outages is None:
+        drawn = outages(names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected, random=random)
+    else:
+        drawn = slow_outages(names, target, outline.outages, first, random)
+    # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.
+    if not drawn or test.version == 2 or not test.open_ended or target.model.interval:
+        return drawn
+    return combined(drawn, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations"))
+
+
+def _next_unit(faults: Sequence[Fault]) -> int:
+    return 1 + max((fault.unit for fault in faults), default=-1)

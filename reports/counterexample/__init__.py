@@ -1,0 +1,1 @@
+"""Describes anomalies and their counterexamples. Start at explain.py."""

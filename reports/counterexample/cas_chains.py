@@ -1,0 +1,31 @@
+"""Finds a write that a chain of successful compare-and-sets has skipped."""
+
+from collections.abc import Sequence
+
+from splitbrain.histories.operation import Operation
+
+from ..formatting.implied_values import WRITERS, installs, left, observed_value, refused
+from .context import MOST_OBSERVERS
+
+
+def skipped_write(
+    cas: Operation, counterexample: Sequence[Operation], scope: Sequence[Operation]
+) -> tuple[Operation, Operation] | None:
+    """The start of the chain that ends in `cas`, and a write that was acknowledged between the two.
+
+    For example, `write 2`, `cas 2 → 4` and `cas 4 → 5` form a chain if nothing else in `scope` writes 2 or 4. No other
+    write fits between its first and last operation, even one that overlaps the operation in the middle.
+    """
+    writes = [each for each in counterexample if each.f in WRITERS and left(each) and each.precedes(cas)]
+    indexes = {each.index for each in counterexample}
+    link = cas
+    for _ in range(MOST_OBSERVERS):
+        if link.f != "cas" or refused(link) or (replaced := observed_value(link)) is None:
+            break
+        sources = [each for each in scope if installs(each, replaced.value) and not refused(each)]
+        if len(sources) != 1 or sources[0].index not in indexes or left(sources[0]) is None:
+            break
+        (link,) = sources
+        if skipped := [write for write in writes if link.precedes(write)]:
+            return link, skipped[-1]
+    return None

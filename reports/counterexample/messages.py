@@ -1,0 +1,355 @@
+"""One true sentence for each kind of anomaly.
+
+A candidate sentence is said only if the whole history of the key bears it out; the last candidate, which only repeats
+what the checker proved, always holds.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import chain, islice
+from typing import Final
+
+from splitbrain.checkers.models.values import same
+from splitbrain.histories.operation import Operation, Value
+
+from ..formatting.implied_values import WRITERS, can_be_composed, given, installs, left, observed_value, refused
+from ..formatting.text import either, format_key, format_response, format_value, noun, request
+from . import collection_messages
+from .cas_chains import skipped_write
+from .context import MOST_OBSERVERS, AnomalyContext
+
+LONGEST_TEXT: Final = 2_000
+"""Up to how many characters a value is searched for what was appended twice."""
+
+LONGEST_EXPECTED: Final = 60
+"""A longer list of allowed results is left out of a sentence that names the conflicting operation."""
+
+
+def headline(case: AnomalyContext) -> str:
+    """One sentence that says what is wrong."""
+    finders = (_of_conditions,) if case.has_tags else (*SENTENCES.get(case.anomaly, ()), *ANY)
+    return next(chain.from_iterable(finder(case) for finder in finders), None) or _generic(case)
+
+
+def _never_written(case: AnomalyContext) -> Iterator[str]:
+    for reader, value in _observations(case):
+        attempts = case.try_to_install(value)
+        appends = any(operation.f == "append" for operation in case.scope)
+        if isinstance(value, str) and appends:
+            if not can_be_composed(value, case.scope):
+                yield f"{_did(case, reader)}, which no sequence of puts and appends{_of_key(case, ' on ')} produces"
+        elif not attempts and value is not None:
+            written = (left.value for each in case.scope if (left := given(each)) is not None)
+            alike = next(
+                (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
+            )
+            yield f"{_did(case, reader)}, but " + (
+                f"no operation writes {format_value(value, 40)}{_of_key(case, ' to ')}"
+                if alike is None
+                else f"{format_value(alike, 40)} was written: {format_value(value, 40)} has a different type"
+            )
+
+
+def _another_type(case: AnomalyContext) -> Iterator[str]:
+    """A value came back as another type than it was written with, such as 1 as 1.0."""
+    for reader, value in _observations(case):
+        written = [left.value for each in case.try_to_install(value) if (left := given(each)) is not None]
+        if written and not any(same(each, value) for each in written):
+            other = format_value(written[0], 40)
+            yield f"{_did(case, reader)}, but {other} was written: {format_value(value, 40)} has a different type"
+
+
+def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
+    for reader, found, verb, attempts in _finds(case):
+        if all(refused(attempt) for attempt in attempts):
+            if len(attempts) == 1:
+                (only,) = attempts
+                yield (
+                    f"{found}, but the only operation that {verb}, {_whose(only, reader)}, "
+                    f"{_refusal(only)}{_at(case, only)}"
+                )
+            else:
+                yield f"{found}, but every operation that {verb} failed"
+
+
+def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
+    if case.culprit is not None and len(case.refusals) == 1:
+        (write,) = case.refusals
+        yield (
+            f"{_did(case, case.culprit)}, which is possible if {_whose(write, case.culprit)} took effect "
+            f"(reported as failed{_at(case, write)})"
+        )
+
+
+def _of_another_key(case: AnomalyContext) -> Iterator[str]:
+    write, seen = case.elsewhere, None if case.culprit is None else observed_value(case.culprit)
+    if case.culprit is not None and write is not None and seen is not None:
+        value = format_value(seen.value, 40)
+        yield (
+            f"{_did(case, case.culprit)}, but no operation writes {value}{_of_key(case, ' to ')}: "
+            f"process {write.process} {'wrote' if write.outcome == 'ok' else 'tried to write'} {value} "
+            f"to {format_key(write.key)}{_at(case, write)}"
+        )
+
+
+def _read_before_write(case: AnomalyContext) -> Iterator[str]:
+    for reader, found, verb, tried in _finds(case):
+        attempts = [attempt for attempt in tried if not refused(attempt)] or tried
+        if all(reader.precedes(attempt) for attempt in attempts):
+            first = min(attempts, key=lambda attempt: attempt.call)
+            which = "the only operation" if len(attempts) == 1 else "the first operation"
+            others = ", excluding failed ones," * (len(attempts) < len(tried))
+            invoked = case.clock.at(first.invoked) or "later"
+            yield f"{found}, but {which} that {verb}{others} was not invoked until {invoked}"
+
+
+def _overwritten(case: AnomalyContext) -> Iterator[str]:
+    """The value read was replaced, for certain, before the read began, and nothing wrote it again."""
+    # The report's title names the expected value, so cite the write of that value if possible.
+    expected = [each for each in case.scope if (it := left(each)) and format_value(it.value) in case.answers]
+    earlier = [each for each in expected if case.culprit is not None and each.precedes(case.culprit)]
+    candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
+    for reader, value in _observations(case):
+        writers = case.may_install(value)
+        for newer in candidates:
+            replaced = left(newer)
+            if replaced is None or replaced.value == value or not newer.precedes(reader):
+                continue
+            if all(writer.precedes(newer) or reader.precedes(writer) for writer in writers):
+                yield f"{_with_expected(case, reader)} ({_acknowledged(case, newer)})"
+
+
+def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
+    """Another process had seen a newer value before the read began, and nothing wrote the old one again."""
+    for reader, value in _observations(case):
+        writers = case.may_install(value)
+        for other, newer in _observations(case):
+            if newer == value or not other.precedes(reader):
+                continue
+            if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
+                yield f"{_with_expected(case, reader)} (earlier: {_did(case, other)})"
+            for older, before in _observations(case):
+                if before == value and older.precedes(other) and len(writers) == 1:
+                    yield (
+                        f"{_with_expected(case, reader)} (earlier: {_did(case, older)}, then {_did(case, other)}); "
+                        f"{_only_one_writes(case, value)}"
+                    )
+
+
+def _lost_append(case: AnomalyContext) -> Iterator[str]:
+    appends = [o for o in _latest_first(case.operations) if o.f == "append" and o.outcome == "ok"]
+    puts = [o for o in case.scope if o.f not in ("append", "get", "read") and not refused(o)]
+    for reader, value in _observations(case):
+        for append in appends:
+            piece = append.input
+            if not isinstance(piece, str) or not isinstance(value, str) or piece in value:
+                continue
+            if append.precedes(reader) and all(put.precedes(append) for put in puts):
+                yield f"{_with_expected(case, reader)} ({_acknowledged(case, append)})"
+
+
+def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
+    culprit = case.culprit
+    if culprit is not None and (found := skipped_write(culprit, case.operations, case.scope)):
+        start, write = found
+        yield (
+            f"{_did(case, culprit)} ({_acknowledged(case, write)}); "
+            f"the replaced value derives from the older {noun(start, 40)}"
+        )
+
+
+def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
+    winners = [o for o in case.operations if o.f == "cas" and not refused(o) and o.outcome == "ok"][-MOST_OBSERVERS:]
+    for position, first in enumerate(winners):
+        for second in winners[position + 1 :]:
+            old, other = observed_value(first), observed_value(second)
+            if old is None or old != other or installs(first, old.value) or installs(second, old.value):
+                continue
+            writers = case.may_install(old.value)
+            if len(writers) > 1 or (writers and old.value is None):
+                continue
+            why = _only_one_writes(case, old.value) if writers else f"no operation writes {format_value(old.value, 40)}"
+            yield (
+                f"process {first.process} and process {second.process} both succeeded in replacing"
+                f"{_of_key(case, ' ', ' =')} {format_value(old.value, 40)} ({request(first, 40)}{_at(case, first)}, "
+                f"{request(second, 40)}{_at(case, second)}), but {why}"
+            )
+
+
+def _of_conditions(case: AnomalyContext) -> Iterator[str]:
+    """Sentences on an object store's answer to the culprit. The rows show the other operations."""
+    culprit, on = case.culprit, _of_key(case, " on ")
+    if culprit is None or culprit.f == "get" or case.constraints == 1:
+        return
+    operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
+    outcome = "was rejected" if culprit.output is False else "succeeded"
+    conclusion = f"these {case.constraints} operations are not linearizable"
+    yield f"{operation} {outcome}{_at(case, culprit)}, so {conclusion}"
+
+
+def _appended_twice(case: AnomalyContext) -> Iterator[str]:
+    inputs = dict.fromkeys(o.input for o in case.operations if o.f == "append")
+    pieces = [piece for piece in inputs if isinstance(piece, str) and piece]
+    for reader, value in islice(_observations(case), 3):
+        if not isinstance(value, str) or len(value) > LONGEST_TEXT:
+            continue
+        for piece in pieces:
+            sources = [o for o in case.scope if o.f == "append" and o.input == piece]
+            twice = value.count(piece) > 1 and len(sources) == 1
+            if twice and not can_be_composed(value, case.scope, piece):
+                yield f"{_did(case, reader)} (duplicate: {format_value(piece, 40)}, appended once)"
+
+
+def _another_total(case: AnomalyContext) -> Iterator[str]:
+    """Two reads of the same accounts found different sums."""
+    if case.culprit is None or (found := _total(case.culprit)) is None:
+        return
+    for other in chain(case.operations, case.scope):
+        there = _total(other) if other.input == case.culprit.input else None
+        if there is not None and there != found and (found > there) == (case.anomaly == "money appeared"):
+            yield (
+                f"{_did(case, case.culprit)}, a total of {found} (process {other.process} read a total of "
+                f"{there}{_at(case, other)})"
+            )
+
+
+def _total(operation: Operation) -> int | None:
+    """The sum of the balances that a read found."""
+    balances = operation.output
+    if operation.f != "read" or operation.outcome != "ok" or not isinstance(balances, tuple):
+        return None
+    amounts = [each for each in balances if type(each) is int]
+    return sum(amounts) if len(amounts) == len(balances) else None
+
+
+def _generic(case: AnomalyContext) -> str:
+    many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
+    if case.culprit is not None and case.culprit.f == "cas" and case.answers == ("false",):
+        return f"{_did(case, case.culprit)}, but the compare-and-set should have returned false"
+    if case.culprit is not None and case.answers:
+        return f"{_did(case, case.culprit)}; expected {either(case.answers)}"
+    if case.culprit is not None and case.constraints == 1:
+        return f"{_did(case, case.culprit)}, which no linearization allows"
+    if case.culprit is not None and (observed_value(case.culprit) or case.culprit.f not in WRITERS):
+        return f"{_did(case, case.culprit)}, so {many} are not linearizable"
+    return f"there is no linearization of {many}{_of_key(case, ' on ')}"
+
+
+Finder = Callable[[AnomalyContext], Iterator[str]]
+
+ANY: Final[tuple[Finder, ...]] = (_overwritten, _seen_replaced, _lost_append, _appended_twice, _skipped_by_chain)
+"""Tried for every anomaly, once the sentences of its own kind do not hold. Those about values that nobody wrote are
+not among them: only the checker knows the initial value."""
+
+SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
+    "value nobody wrote": (_another_type, _never_written),
+    "refused, yet visible": (_refused_yet_visible, _explained_by_refusal),
+    "value of another key": (_of_another_key,),
+    "read before its write": (_read_before_write,),
+    "stale read": (_overwritten, _seen_replaced, _lost_append, collection_messages.element_missing),
+    "lost element": (collection_messages.element_missing, collection_messages.overtaken),
+    "element nobody added": (collection_messages.element_from_nowhere,),
+    "element nobody enqueued": (collection_messages.element_from_nowhere,),
+    "dequeued twice": (collection_messages.taken_twice,),
+    "popped twice": (collection_messages.popped_twice,),
+    "out of order": (collection_messages.overtaken,),
+    "went back": (collection_messages.went_back,),
+    "two owners": (collection_messages.held_by_two,),
+    "lost write": (_overwritten, _seen_replaced, _lost_append),
+    "stale read or lost write": (_overwritten, _seen_replaced, _lost_append),
+    "two successful compare-and-sets of one value": (_swapped_twice,),
+    "duplicate append": (_appended_twice,),
+    "money appeared": (_another_total,),
+    "money vanished": (_another_total,),
+}
+
+
+def _observations(case: AnomalyContext) -> Iterator[tuple[Operation, Value]]:
+    for operation in case.observers():
+        seen = observed_value(operation)
+        if seen is not None:
+            yield operation, seen.value
+
+
+def _finds(case: AnomalyContext) -> Iterator[tuple[Operation, str, str, list[Operation]]]:
+    """What was seen and who would have written it: the observer, what it saw in words, and the attempts.
+
+    Where values grow by appending, each piece of the value is looked at by itself. Nothing without attempts.
+    """
+    appended = dict.fromkeys(o.input for o in case.operations if o.f == "append")
+    for reader, value in _observations(case):
+        seen = _did(case, reader)
+        if not appended:
+            attempts = case.try_to_install(value)
+            if attempts:
+                yield reader, seen, f"writes {format_value(value, 40)}", attempts
+            continue
+        for piece in appended:
+            if isinstance(piece, str) and piece and isinstance(value, str) and piece in value:
+                attempts = [o for o in case.scope if o.f not in ("get", "read") and _mentions(o, piece)]
+                if all(attempt.f == "append" for attempt in attempts):
+                    yield (
+                        reader,
+                        f"{seen}, which contains {format_value(piece, 40)}",
+                        f"appends {format_value(piece, 40)}",
+                        attempts,
+                    )
+
+
+def _latest_first(operations: Sequence[Operation]) -> list[Operation]:
+    return sorted(
+        operations, key=lambda operation: -1 if operation.return_ is None else operation.return_, reverse=True
+    )
+
+
+def _mentions(operation: Operation, piece: str) -> bool:
+    return not isinstance(operation.input, str) or piece in operation.input
+
+
+def _did(case: AnomalyContext, operation: Operation) -> str:
+    """What an observer saw, as in `process 3 read x = 4 at 1.204 s`; of others, what they were answered."""
+    seen = observed_value(operation)
+    if seen is None:
+        asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
+        response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.answers))
+        got = format_value(operation.output) if isinstance(operation.output, bool) else response
+        return f"process {operation.process}'s {asked} returned {got}{_at(case, operation)}"
+    what = f"{_of_key(case, ' ', ' =')} {format_value(seen.value, 40)}"
+    verb = "read" if operation.f in ("read", "get") else "observed"
+    if operation.f == "cas" and left(operation) is not None:
+        asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
+        return f"process {operation.process}'s {asked} succeeded{_at(case, operation)}"
+    if operation.f == "append":
+        verb = f"appended {format_value(operation.input, 40)} and got"
+    return f"process {operation.process} {verb}{what}{_at(case, operation)}"
+
+
+def _refusal(operation: Operation) -> str:
+    return "failed" if operation.outcome == "fail" else "reported a mismatch"
+
+
+def _with_expected(case: AnomalyContext, reader: Operation) -> str:
+    """For example `process 3 read x = 4 at 1.204 s, expected 7`. Only the culprit's allowed results are known."""
+    expected = either(case.answers) if case.answers and reader is case.culprit and reader.f != "cas" else ""
+    return _did(case, reader) + (f", expected {expected}" if 0 < len(expected) <= LONGEST_EXPECTED else "")
+
+
+def _acknowledged(case: AnomalyContext, write: Operation) -> str:
+    return f"already acknowledged: {noun(write, 40)} by process {write.process}{_at(case, write)}"
+
+
+def _only_one_writes(case: AnomalyContext, value: Value) -> str:
+    has_failed_writers = len(case.try_to_install(value)) > 1
+    return f"only one operation writes {format_value(value, 40)}" + (" without failing" if has_failed_writers else "")
+
+
+def _whose(operation: Operation, reader: Operation) -> str:
+    what = noun(operation, 40)
+    return f"its own {what}" if operation.process == reader.process else f"the {what} by process {operation.process}"
+
+
+def _of_key(case: AnomalyContext, before: str, after: str = "") -> str:
+    return "" if case.key is None else before + format_key(case.key) + after
+
+
+def _at(case: AnomalyContext, operation: Operation) -> str:
+    return case.clock.when(operation.completed)

@@ -1,0 +1,51 @@
+"""The text of a counterexample that comes from the point where the search got stuck."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from splitbrain.checkers.linearizability.partial_linearization.state_text import value_text
+from splitbrain.checkers.verdict import Evidence, StuckPoint
+from splitbrain.histories.operation import Operation
+
+from ..formatting.text import either, keyed_request, pluralize
+
+WIDTH: Final = 48
+STATE_WIDTH: Final = 120
+"""Longer responses and states are shortened."""
+
+
+def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when: str) -> str:
+    """`process 3's balance returned 57 at 1.2 s; expected 112 or 120`. Only `evidence.answers` is a complete list."""
+    output = elided(value_text(wrong.output))
+    result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
+    if evidence.answers:
+        return f"{result}; expected {either([*map(elided, evidence.answers)])}"
+    examples = [*dict.fromkeys(elided(each.expected) for each in stuck.states if each.expected)]
+    if examples:
+        return f"{result}; expected a result such as {either(examples[:2])}"
+    return f"{result}, which no linearization allows"
+
+
+def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
+    """Where the search stopped, and a line for each state."""
+    progress = (
+        f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {wrong.index}."
+    )
+    yield f"{progress} Possible states there include:" if stuck.states else progress
+    for each in stuck.states:
+        origin = "" if each.produced_by is None else f" (after operation {each.produced_by})"
+        if each.excludes is not None:
+            outcome = f"the result fits, but then operation {each.excludes} cannot be linearized"
+        else:
+            outcome = f"expected {elided(each.expected)}" if each.expected else "the model rejects the operation"
+        yield f"  state {elided(each.state, STATE_WIDTH)}{origin}: {outcome}"
+
+
+def elided(text: str, limit: int = WIDTH) -> str:
+    """The text without its middle, because strings and queues grow at their end."""
+    if len(text) <= limit:
+        return text
+    head, tail = text[: limit // 3], text[-(2 * limit // 3) :]
+    if ", " in head and ", " in tail:  # Half of an item would show a wrong number.
+        return f"{head.rpartition(', ')[0]}, …, {tail.partition(', ')[2]}"
+    return f"{head}…{tail}"

@@ -1,0 +1,177 @@
+"""Formats an event as a row. The page, the terminal and the JSON output all show these rows."""
+
+from collections.abc import Sequence
+from itertools import takewhile
+from operator import eq
+from pathlib import PurePath
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec import UNSET
+
+from ..formatting.text import pluralize, printable, truncate_text
+from .effects import effects_of, file_text, role_change, shows_disk
+from .message_fields import is_short, message_fields
+from .row_context import RowContext
+from .schema import Change, Event, Json, Message, Trace
+from .values import is_word, path_text, text
+
+NEMESIS: Final = "nemesis"
+LONGEST: Final = 300
+"""The maximum length of a payload or a log line in a row. The event itself has the complete data."""
+
+
+class Row(NamedTuple):
+    """For example `Row("c0 → s1", "Put", 'key=x value=1', "x = 1")`."""
+
+    place: str
+    label: str
+    detail: str
+    effect: str
+
+    @property
+    def text(self) -> str:
+        """The row without its place."""
+        event = f"{self.label} {self.detail}".strip()
+        return f"{event} ⇒ {self.effect}" if self.effect else event
+
+    @property
+    def nodes(self) -> list[str]:
+        """The node, or the sender and the receiver."""
+        return [] if self.place in ("", NEMESIS) else self.place.split(" → ")
+
+    @property
+    def line(self) -> str:
+        return f"{self.place}: {self.text}" if self.place else self.text
+
+
+class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The parts of a row, which a table arranges for its width.
+
+    Attributes:
+        fields: The fields of a message, the most informative first. A narrow table omits the last ones.
+        required_fields: The number of fields that even a narrow table shows.
+        payload: Raw data or a log line. This is the only part that a table may truncate.
+        note: A remark that is always shown, such as the age of a delayed message.
+        code: The source location, such as `server.py:92 on_Put`.
+    """
+
+    place: str
+    label: str
+    fields: tuple[str, ...] = ()
+    required_fields: int = 0
+    payload: str = ""
+    note: str = ""
+    effects: tuple[str, ...] = ()
+    code: str = ""
+
+    @property
+    def as_row(self) -> Row:
+        detail = " ".join(filter(None, (*self.fields, self.payload, self.note)))
+        return Row(*map(printable, (self.place, self.label, detail, "; ".join(self.effects))))
+
+
+def rows_of(trace: Trace) -> list[tuple[Event, Row]]:
+    """Return each event of a trace with its row."""
+    context = RowContext.of(trace)
+    return [(event, cells_of(event, context, all_effects=True).as_row) for event in trace.events]
+
+
+def row_of(event: Event, keys: Sequence[str] = ()) -> Row:
+    """Return the row of a single event. Changes of the `keys` come first."""
+    return cells_of(event, RowContext(keys=keys), all_effects=True).as_row
+
+
+def cells_of(event: Event, context: RowContext, *, all_effects: bool = False) -> Cells:
+    effects = effects_of(event, context)
+    shown = effects.main + effects.others if all_effects else effects.main
+    return msgspec.structs.replace(_event_cells(event, context), effects=shown, code=_code(event, context))
+
+
+def field_texts(message: Message) -> list[str]:
+    """Return every field of a message as `name=value`, with class names."""
+    return [f"{name}={_field_text(value)}" for name, value in message.fields.items()]
+
+
+def message_text(message: Message) -> str:
+    """The content of a message, without its type."""
+    fields = field_texts(message)
+    size = pluralize(message.size, "byte") if message.size and not fields else ""
+    return " ".join(filter(None, (*fields, message.data or size)))
+
+
+def change_text(change: Change, limit: int = 40) -> str:
+    """A change, such as `term: 1 → 2` or `log += [7]`."""
+    if change.appended is not UNSET:
+        return f"{path_text(change.path)} += {text(change.appended, limit)}"
+    before, after = text(change.before, 10_000), text(change.after, 10_000)
+    common = sum(takewhile(bool, map(eq, before, after)))
+    if common > limit // 2 and max(len(before), len(after)) > limit:  # Show long values where they differ.
+        start = common - limit // 4
+        before, after = f"…{before[start:]}", f"…{after[start:]}"
+    return f"{path_text(change.path)}: {truncate_text(before, limit)} → {truncate_text(after, limit)}"
+
+
+def _place(event: Event) -> str:
+    if event.sender:
+        return f"{event.sender} → {event.node}"
+    if event.kind == "send" and event.sends:
+        return f"{event.node} → {event.sends[0].to}"
+    if event.server:
+        return f"{event.node} → {event.server}" if event.kind == "invoke" else f"{event.server} → {event.node}"
+    return event.node or (NEMESIS if event.kind in ("fault", "heal") else "")
+
+
+def _event_cells(event: Event, context: RowContext) -> Cells:
+    place = _place(event)
+    if event.kind == "send" and event.sends:
+        return _message_cells(event.sends[0].message, event.node, event.sends[0].to, event, context)
+    if event.message is not None:
+        return _message_cells(event.message, event.sender, event.node, event, context)
+    if event.kind == "file" and event.files:
+        file = event.files[0]
+        label = f"{file_text(file)}:" if file.data else file_text(file)
+        return Cells(place, label, payload=truncate_text(file.data, LONGEST), note=event.text)
+    if event.kind == "role":
+        return Cells(place, "role", note=role_change(event) + " (polled)" * event.approximate_time)
+    if event.kind == "timer":
+        return Cells(place, "timer", note=event.text)
+    if event.kind in ("log", "event", "crash"):
+        return Cells(place, event.kind, payload=truncate_text(event.text, LONGEST))
+    return Cells(place, truncate_text(event.text, 2 * LONGEST) or event.kind)
+
+
+def _message_cells(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> Cells:
+    fate = {"drop": "dropped", "hold": "held", "send": "send"}.get(event.kind, "")
+    name = f"#{message.connection}" if message.is_decoded else message.type  # Transactions interleave by connection.
+    size = pluralize(message.size, "byte") if message.size and not message.fields else ""
+    fields = tuple(message_fields(message, sender, receiver, event, context))
+    return Cells(
+        _place(event),
+        f"{fate} {name}".strip(),
+        fields=fields,
+        required_fields=sum(map(is_short, fields)) if {sender, receiver} & context.clients else 0,
+        payload=truncate_text(message.data, LONGEST) or size,
+        note=event.text,
+    )
+
+
+def _code(event: Event, context: RowContext) -> str:
+    """Return the line of the disk write if the row shows exactly one, or else the handler."""
+    if not context.functions:
+        return ""
+    locations = [*(change.at for change in event.changes), *(file.at for file in event.files)]
+    writes = set(filter(None, locations))
+    if len(writes) == 1 and shows_disk(event, context) and event.kind != "kill":
+        (write,) = writes
+        function, line = context.functions[write.function], write.line
+    elif event.code:
+        function = context.functions[event.code[0].function]
+        line = event.code[0].entry or function.first_line
+    else:
+        return ""
+    return f"{PurePath(function.file).name}:{line} {function.name.rpartition('.')[2]}"
+
+
+def _field_text(value: Json) -> str:
+    return truncate_text(value, LONGEST) if is_word(value) else text(value, LONGEST)

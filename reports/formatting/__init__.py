@@ -1,0 +1,1 @@
+"""Formats values, times and labels for all outputs."""

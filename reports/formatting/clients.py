@@ -1,0 +1,50 @@
+"""Gives each client one name. In a run, process 14 and process 4 may both be the client c4."""
+
+import re
+from collections.abc import Mapping, Sequence
+from math import gcd
+from typing import Final
+
+from splitbrain.histories.labels import NO_LABELS, Labels
+from splitbrain.histories.operation import Operation
+
+from .text import sanitize_text
+
+_CLIENT: Final = re.compile(r"c[0-9]{1,6}")
+_SAYS_IT: Final = re.compile(r"(?i)client|proc|session|thread|worker")
+"""Matches names that need no `client` before them."""
+_PROCESS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\bprocess ([0-9]{1,18})\b')
+"""Matches quoted values too, so that they stay as they are."""
+
+
+def client_names(operations: Sequence[Operation], labels: Labels = NO_LABELS) -> Mapping[int, str]:
+    """The name of each process: `c4` if a run recorded the operations, else as in the file: `process 14`, `client a`.
+
+    A run with n clients records process p with the node c(p mod n). Other recorders use `node` for the server.
+    """
+    pairs = {(each.process, each.node or "") for each in operations}
+    if (
+        pairs
+        and not labels.clients
+        and all(_CLIENT.fullmatch(node) and process >= int(node[1:]) for process, node in pairs)
+    ):
+        clients = gcd(*(process - int(node[1:]) for process, node in pairs))
+        if clients == 0 or all(int(node[1:]) < clients for _, node in pairs):
+            return dict(pairs)
+    return {process: f"process {process}" for process, _ in pairs} | names_in_file(labels)
+
+
+def names_in_file(labels: Labels) -> dict[int, str]:
+    """The name of each process whose number is not in the file."""
+    return {process: _name(client) for process, client in labels.clients}
+
+
+def _name(client: int | str) -> str:
+    if isinstance(client, int):
+        return f"process {client}"
+    return sanitize_text(client, 60) if _SAYS_IT.match(client) else f"client {sanitize_text(client, 60)}"
+
+
+def renamed(text: str, names: Mapping[int, str]) -> str:
+    """The text with the name of the client in place of each `process N`."""
+    return _PROCESS.sub(lambda found: names.get(int(found[1]), found[0]) if found[1] else found[0], text)

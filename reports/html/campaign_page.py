@@ -1,0 +1,115 @@
+"""The content of a campaign page. `splitbrain serve` shows the same tables of failure groups and runs."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ..metrics.branches import Branches
+from ..model.assertions import Share, shares_sentence
+from ..model.run_counts import RunCounts
+from .templating import render_template
+
+
+@dataclass(frozen=True)
+class TrendPoint:
+    """A failure group in one campaign run. `status` is "" if the group was not open then."""
+
+    campaign: str
+    status: str = ""
+    tone: str = "dim"
+    failures: int = 0
+    failed_reruns: int = 0
+    runs: int | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class FailureGroupRow:
+    """A row of the failure table: `failures` of `runs` failed in this way.
+
+    `summary`, `required_faults` and the URL `report` belong to the group's example, and are "" if unknown.
+    The expanded row shows `details` and `commands` (both with labels), and `examples` (a seed and a URL each).
+    """
+
+    status: str
+    tone: str
+    name: str
+    summary: str
+    system: str
+    options: str
+    failures: int
+    runs: int | None
+    required_faults: str
+    report: str
+    trend: Sequence[TrendPoint] = ()
+    details: Sequence[tuple[str, str]] = ()
+    commands: Sequence[tuple[str, str]] = ()
+    examples: Sequence[tuple[int, str]] = ()
+
+    @property
+    def trend_heights(self) -> list[float]:
+        """Each point's failure rate relative to the highest. Releases up to 0.7 stored only counts."""
+        has_rates = all(point.runs for point in self.trend if point.failures)
+        values = [point.failures / (point.runs or 1) if has_rates else point.failures for point in self.trend]
+        return [value / (max(values) or 1) for value in values]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ListedRun:
+    """A row of the run list. `report` is a URL, or "" if the run was not saved."""
+
+    seed: int
+    verdict: str
+    failure: str
+    system: str
+    configuration: str
+    operations: int
+    faults: int
+    seconds: float
+    report: str
+    command: str
+
+
+@dataclass(frozen=True)
+class SystemCoverage:
+    """The faults, branches and assertions that all runs of one system exercised."""
+
+    name: str
+    tested: RunCounts
+    branches: Branches | None = None
+    shares: Sequence[Share] = ()
+
+    @property
+    def shares_sentence(self) -> str:
+        return shares_sentence(self.shares)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Overview:
+    """The page. `title` counts the failure groups; `outcome` and `grades` count the runs.
+
+    The first row of `configurations` contains the column names.
+    """
+
+    name: str
+    verdict: str
+    tone: str
+    extent: str
+    title: str
+    outcome: str
+    grades: str
+    groups: Sequence[FailureGroupRow]
+    omitted_groups: int
+    runs: Sequence[ListedRun]
+    total_runs: int
+    systems: Sequence[SystemCoverage]
+    configurations: Sequence[Sequence[str]]
+    origin: str
+    caveats: Sequence[str] = ()
+
+    @property
+    def fault_types(self) -> list[str]:
+        return sorted({family for system in self.systems for family in system.tested.episodes})
+
+
+def render_overview(overview: Overview) -> str:
+    """The page as a single HTML file that needs no network."""
+    return render_template("campaign.html", page=overview)

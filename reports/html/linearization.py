@@ -1,0 +1,240 @@
+"""The part of a report that shows how far the operations of a key can be ordered, and the model's states on the way."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import zip_longest
+from math import inf
+from typing import Final
+
+from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.linearizability.partial_linearization.dead_end import Refusal, return_of
+from splitbrain.checkers.linearizability.partial_linearization.find import WINDOW, Order, longest_order
+from splitbrain.checkers.linearizability.partial_linearization.state_text import (
+    expected_outputs,
+    expected_text,
+    state_text,
+    value_text,
+)
+from splitbrain.checkers.linearizability.remaining_budget import Deadline
+from splitbrain.checkers.linearizability.ties import loosened, settled
+from splitbrain.checkers.models import values
+from splitbrain.checkers.models.model import Model, State
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from ..counterexample.stuck_point import elided
+from ..formatting.clients import client_names, renamed
+from ..formatting.text import OK, format_key, format_response, request, sanitize_text, truncate_text
+from ..formatting.times import format_of
+from ..model.checked_run import CheckedRun
+from .order_layout import Bar, Layout, layout
+
+KEYS, STATES = 3, 8
+"""Maximum number of keys whose order is drawn, and of states that are listed for a wrong answer."""
+SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
+"""The processor time for finding the orders of one page."""
+LONG: Final = 160
+"""Longer states and answers are shortened."""
+
+
+@dataclass(frozen=True)
+class StateRow:
+    """A state that the wrong answer could have met, where it comes from, and why the answer does not fit."""
+
+    state: str
+    origin: str
+    reason: str
+
+
+@dataclass(frozen=True)
+class Drawing:
+    """The order of one key. `wrong` and `unplaced` name the operations of its dead end, if it has one."""
+
+    key: str | None
+    order: Order
+    layout: Layout
+    wrong: str = ""
+    unplaced: str = ""
+    states: Sequence[StateRow] = ()
+
+
+@dataclass(frozen=True)
+class Linearization:
+    """The drawings of some of the `keys` that have the verdict. If there are none, `excuse` says why."""
+
+    is_valid: bool
+    drawings: Sequence[Drawing] = ()
+    keys: int = 0
+    excuse: str = "No order was found within the report's time limit"
+
+
+def linearization_of(
+    run: CheckedRun, checkers: Sequence[Checker], adapted: History | None = None
+) -> Linearization | None:
+    """The orders for the verdict on linearizability, an invalid one first; None if the run has no such verdict.
+
+    `adapted` is the history in the words of the model, if the checkers were given another one than the run has.
+    """
+    models = {model.name: model for model in map(model_in, checkers) if model is not None}
+    for verdict in sorted(run.verdicts, key=bool):
+        model = models.get(str(verdict.details.get("model")))
+        if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
+            try:
+                return _linearization(run, adapted or run.history, model, verdict)
+            except Exception as error:  # A user's model meets states here that the checker has never given it.
+                return Linearization(bool(verdict), excuse=f"The model raised {error!r}")
+    return None
+
+
+def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
+    clock = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
+    if history.coarse and verdict:
+        history, _ = settled(model, history, clock.left())
+    objects: defaultdict[Value, list[Operation]] = defaultdict(list)
+    for each in history.operations:
+        if each.f in model.functions:
+            objects[model.partition(each)].append(each)
+    keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
+    culprits = {each.culprit: each.stuck.partial if each.stuck else () for each in verdict.evidence}
+    words, drawings = _Words(run, history, model), []
+    for key in keys[:KEYS]:
+        operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
+        suspect = next((each for each in operations if each.index in culprits), None)
+        partial = culprits[suspect.index] if suspect and not history.coarse else ()
+        order = longest_order(model, operations, clock, suspect, before, partial)
+        if order is not None and (order.operations if verdict else order.dead_end):
+            drawings.append(words.drawing(key, order, operations))
+    return Linearization(bool(verdict), drawings, len(keys))
+
+
+def _invalid_keys(run: CheckedRun, verdict: Verdict) -> list[Value]:
+    """The key of the page's title comes first, and those without evidence last."""
+    told = run.violation and run.violation.operation
+    proven = [each.key for each in sorted(verdict.evidence, key=lambda each: each.culprit != told)]
+    rows = verdict.details["by_key"]
+    assert isinstance(rows, list)
+    return list(dict.fromkeys((*proven, *(row["key"] for row in rows if row["validity"] == Validity.INVALID))))
+
+
+class _Words:
+    """Puts the operations and states of a run into words."""
+
+    def __init__(self, run: CheckedRun, history: History, model: Model) -> None:
+        self._model = model
+        self._has_result = run.has_result
+        self._names = client_names(history.operations, run.history.labels)
+        self._clock = format_of(run.history, run.record.started_at)
+        self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
+
+    def drawing(self, key: Value, order: Order, operations: Sequence[Operation]) -> Drawing:
+        end, named = order.dead_end, None if key is None else format_key(key)
+        drawn = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
+        if end is None:
+            return Drawing(named, order, drawn)
+        states = [self._row(each, end.operation) for each in end.refusals[:STATES]]
+        return Drawing(named, order, drawn, self._by(end.operation), self._by(end.unplaced), states)
+
+    def _placed(self, order: Order) -> Iterator[Bar]:
+        first = len(order.operations) - len(order.points) + 1
+        for number, point in enumerate(order.points, first):
+            before, after = _apart(self._states(point.before), self._states(point.after))
+            remark = "" if point.operation.outcome == "ok" else " (no response, so it may take effect at any time)"
+            facts = {"Position": f"{number:,}{remark}", "State before": before, "State after": after}
+            yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")
+
+    def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
+        """The wrong answer, and the other operations of that time that the order lacks."""
+        end, placed = order.dead_end, {each.index for each in order.operations}
+        first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
+        last = return_of(end.operation) if end else inf
+        if end is not None and end.operation.index not in placed:
+            placed.add(end.operation.index)
+            rows = (self._row(each, end.operation) for each in end.refusals[:STATES])
+            yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
+        others = [each for each in operations if each.index not in placed and each.call < last]
+        for each in [each for each in others if (each.return_ or each.call) >= first][-WINDOW // 2 :]:
+            yield self._bar(each, "unplaced", {"Not linearized": _WHY_UNPLACED[each.outcome]})
+
+    def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
+        known = {
+            "When": self._clock.between(operation.invoked, operation.completed),
+            "Server": self._servers.get(operation.index, ""),
+        }
+        facts = {**facts, **{label: text for label, text in known.items() if text}}
+        label = _label(operation, 26, has_result=self._has_result(operation))
+        return Bar(
+            operation, self._names[operation.process], role, label, elided(state, 20), self._by(operation), facts
+        )
+
+    def _row(self, refusal: Refusal, wrong: Operation) -> StateRow:
+        if (writer := refusal.left_by) is not None:
+            origin = f"{self._names[writer.process]}'s {request(writer)}"
+            origin += f" ({when})" if (when := self._clock.between(writer.invoked, writer.completed)) else ""
+            origin += "" if writer.outcome == "ok" else ", which got no response"
+        else:
+            origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
+        return StateRow(sanitize_text(self._states([refusal.state]), LONG), origin, self._reason(refusal, wrong))
+
+    def _reason(self, refusal: Refusal, wrong: Operation) -> str:
+        if refusal.displaces is not None:
+            return f"the response fits, but then {self._by(refusal.displaces)} cannot be linearized"
+        outputs = expected_outputs(self._model, refusal.state, wrong)
+        if not outputs:
+            return f"in this state, the model does not allow {self._by(wrong)}"
+        if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
+            return f"the response {elements}"
+        allowed = renamed(expected_text(self._model, refusal.state, wrong), self._names)
+        if not allowed:
+            return (
+                "the model does not allow the response "
+                f"{format_response(wrong, LONG, has_result=self._has_result(wrong))} here"
+            )
+        allowed, answered = _apart(allowed, value_text(wrong.output))
+        return f"expected {allowed}, got {answered}"
+
+    def _by(self, operation: Operation) -> str:
+        label = _label(operation, LONG, has_result=self._has_result(operation))
+        return f"{self._names[operation.process]}'s {label}"
+
+    def _states(self, states: Sequence[State]) -> str:
+        described = (renamed(state_text(self._model, each), self._names) for each in states)
+        return " or ".join(dict.fromkeys(described))
+
+
+_WHY_UNPLACED: Final = {
+    "ok": "the order ends before its response",
+    "fail": "it failed, so it must have no effect",
+    "info": "it got no response, and this order does not need it",
+}
+
+
+def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
+    """`write 7`, `read → 4`, `cas 3 to 4 → no answer`."""
+    asked, answered = request(operation, 10_000), format_response(operation, 10_000, has_result=has_result)
+    if operation.f == "cas":
+        asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
+    return truncate_text(asked, limit) + ("" if answered == OK else f" → {elided(answered, limit)}")
+
+
+def _other_elements(allowed: object, answered: Value) -> str:
+    """How the answer differs from a set, as in `lacks {3}`; "" if that is not the trouble."""
+    if not (isinstance(allowed, frozenset) and isinstance(answered, tuple)):
+        return ""
+    if not values.SIMPLE.issuperset(map(type, (*allowed, *answered))):
+        return ""  # A model may keep other elements in a form of its own.
+    differences = {"lacks": allowed.difference(answered), "unexpectedly contains": frozenset(answered) - allowed}
+    return " and ".join(
+        f"{verb} {truncate_text(value_text(those), LONG // 2)}" for verb, those in differences.items() if those
+    )
+
+
+def _apart(one: str, other: str) -> tuple[str, str]:
+    """Two texts. Of long ones, the parts around their first difference."""
+    if max(len(one), len(other)) <= LONG:
+        return one, other
+    differences = (place for place, (a, b) in enumerate(zip_longest(one, other)) if a != b)
+    skipped = max(0, next(differences, 0) - LONG // 4)
+    lead = "…" if skipped else ""
+    return truncate_text(lead + one[skipped:], LONG // 2), truncate_text(lead + other[skipped:], LONG // 2)

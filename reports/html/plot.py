@@ -1,0 +1,77 @@
+"""A picture of latencies for matplotlib, with the colours, times and quantiles of a report's page."""
+
+from math import nan
+from typing import TYPE_CHECKING, Final
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.support.installation import install_command
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..formatting.fault_spans import active, spans
+from ..formatting.times import format_of, has_durations
+from ..metrics.latency import QUANTILES, Intervals, quantiles
+from .colours import FAULT, OUTCOMES
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+MARKERS: Final = {"ok": ("o", 8), "info": ("o", 30), "fail": ("s", 10)}
+"""The shape and the area of the points of each outcome, in the order in which they are drawn."""
+LINES: Final = {0.5: "solid", 0.95: "dashed", 0.99: "dotted"}
+
+
+def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
+    """How long each operation took, over time; operations that nobody answered stand where they were given up.
+
+    Those without a completion stand on the top edge, and those that took no time on the bottom edge.
+    Raises UsageError without matplotlib.
+    """
+    try:
+        from matplotlib import pyplot
+    except ModuleNotFoundError:
+        raise UsageError(f"plot() needs matplotlib: {install_command('matplotlib')}") from None
+    axes = axes or pyplot.subplots(figsize=(10, 4), layout="constrained")[1]
+    first, last = history.span
+    clock = format_of(history)
+    origin = clock.origin if clock.is_in_seconds else first
+    axes.set(xlabel="invoked (s)", ylabel="latency (ms)", yscale="log")
+    if not has_durations(history):
+        axes.set_title("This history has only logical times, so these are not real latencies.")
+    for number, fault in enumerate(active(spans(history.nemesis), first, last)):
+        start, stop = fault.start - origin, (last if fault.stop is None else fault.stop) - origin
+        label = "fault" if number == 0 else None
+        axes.axvspan(start / SECOND, stop / SECOND, color=FAULT, alpha=0.15, zorder=0, label=label)
+    if len(history):
+        _points(axes, history, origin)
+        _quantiles(axes, history, origin)
+        axes.legend(loc="upper left", bbox_to_anchor=(1, 1))
+    return axes
+
+
+def _points(axes: "Axes", history: History, origin: int) -> None:
+    for outcome, (marker, area) in MARKERS.items():
+        on_scale, on_edges = [], []
+        for each in history.filter(outcome=outcome):
+            invoked = (each.invoked - origin) / SECOND
+            if each.completed is not None and each.completed > each.invoked:
+                on_scale.append((invoked, (each.completed - each.invoked) / MILLISECOND))
+            else:
+                on_edges.append((invoked, float(each.completed is None)))
+        label: str | None = outcome
+        for points, transform in ((on_scale, axes.transData), (on_edges, axes.get_xaxis_transform())):
+            if points:
+                x, y = zip(*points, strict=True)
+                colour = OUTCOMES[outcome]
+                axes.scatter(x, y, area, colour, marker=marker, lw=0, label=label, transform=transform, clip_on=False)
+                axes.update_datalim([(min(x), 1), (max(x), 1)], updatey=False)
+                label = None
+
+
+def _quantiles(axes: "Axes", history: History, origin: int) -> None:
+    intervals = Intervals.for_operations(*history.span, len(history))
+    edges = [(intervals.first - origin + number * intervals.width) / SECOND for number in range(intervals.number + 1)]
+    for fraction, took in quantiles(history, intervals).items():
+        if any(took):
+            values = [each / MILLISECOND if each else nan for each in took]
+            axes.stairs(values, edges, baseline=None, color="black", ls=LINES[fraction], label=QUANTILES[fraction])

@@ -1,0 +1,103 @@
+"""The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+
+from ..events.schema import Trace
+from ..formatting.clients import names_in_file, renamed
+from ..model.checked_run import CheckedRun, reduction
+from ..model.record import Grade, Liveness, RunRecord
+from ..model.server_record import ServerRecord
+from .templating import render_template
+from .viewer.run_view import RunView
+from .viewer.script import viewer_script
+
+STYLES: Final = (
+    "linearization.css",
+    "viewer/layout.css",
+    "viewer/overview.css",
+    "viewer/trace.css",
+    "viewer/inspector.css",
+)
+
+
+def render(
+    record: RunRecord,
+    history: History,
+    verdicts: Sequence[Verdict],
+    servers: ServerRecord | None = None,
+    smallest: CheckedRun | None = None,
+    run_id: str = "",
+    checkers: Sequence[Checker] = (),
+    adapted: History | None = None,
+    trace: Trace | None = None,
+    redact: Callable[[CheckedRun], CheckedRun] | None = None,
+) -> str:
+    """The whole report as HTML. Nothing in it depends on when or where it was made.
+
+    If the run was shrunk, the page opens on the `smallest` run, and has a switch to the original one. With a `run_id`,
+    it has the command that shrinks the run. With the `checkers` that gave the verdicts, it has the linearization
+    diagram. `adapted` is the history as they were given it, if that differs. Without a `trace`, the events are taken
+    from the history. `redact` is applied to both runs.
+    """
+    run = CheckedRun(record, history, verdicts, servers, trace)
+    if redact is not None:
+        run, smallest = redact(run), smallest and redact(smallest)
+    views = [RunView("original", run, checkers, adapted, is_redacted=redact is not None)]
+    if smallest is not None:
+        views.insert(0, RunView("shrunk", smallest, checkers, is_redacted=redact is not None))
+    return render_template(
+        "report.html",
+        styles=STYLES,
+        script=viewer_script(),
+        views=views,
+        reduction=reduction(smallest.size, run.size) if smallest else "",
+        run_id=run_id,
+    )
+
+
+def render_check(
+    label: str,
+    history: History,
+    verdicts: Sequence[Verdict],
+    graded: tuple[Grade, str],
+    facts: Sequence[tuple[str, str]] = (),
+    beyond: Sequence[str] = (),
+    warnings: Sequence[str] = (),
+    began: int | None = None,
+    run: RunRecord | None = None,
+    checkers: Sequence[Checker] = (),
+    adapted: History | None = None,
+) -> str:
+    """A report of a history from elsewhere; `label` names it in the report, `facts` are more to say of it, by name.
+
+    `beyond` says what it still is if it is not linearizable; `warnings` are shown besides those of the history. Times
+    are shown since `began` (nanoseconds), or since the first event where that is None. `graded` is the grade with its
+    reason, to which the invariants, crashes and liveness of a `run` may have led.
+    """
+    names = names_in_file(history.labels)
+    verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]
+    first, last = history.span if history.operations else (0, 0)
+    record = RunRecord(
+        grade=graded[0],
+        sentence=renamed(graded[1], names),
+        facts=(("history", label), ("operations", f"{len(history.operations):,}"), *facts),
+        command="",
+        again="",
+        healed_at=next((event.time for event in history.nemesis if event.what == "heal"), None),
+        started_at=first if began is None else began,
+        ended_at=last,
+        effects=(),
+        findings=run.findings if run else (),
+        liveness=run.liveness if run else Liveness(promised=False, met=False, sentence=""),
+        crashes=run.crashes if run else (),
+        event_log="",
+        beyond=tuple(beyond),
+        warnings=tuple(renamed(each, names) for each in warnings),
+    )
+    return render(record, history, verdicts, checkers=checkers, adapted=adapted)

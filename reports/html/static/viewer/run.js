@@ -1,0 +1,106 @@
+// The recorded data of one run, with the indexes that the views need. It never changes.
+
+import { Clock } from "./clock.js";
+import { bisect, groupBy } from "./lists.js";
+import { States } from "./states.js";
+
+/** @import { Location, RunData, TraceEvent } from "./types.js" */
+
+/** @param {string} encoded The output of reports/html/viewer/packing.py. */
+export async function loadRun(encoded) {
+  const binary = atob(encoded);
+  const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
+  const stream = new Response(bytes).body?.pipeThrough(new DecompressionStream("gzip"));
+  const [data, columns] = await new Response(stream).json();
+  /** @type {any[]} */
+  const events = Array.from(columns.id ?? [], () => ({}));
+  for (const [name, values] of Object.entries(columns)) {
+    for (const [position, event] of events.entries()) event[name] = values[position] ?? undefined;
+  }
+  events.sort((a, b) => a.id - b.id);
+  for (const [index, event] of events.entries()) event.index = index;
+  return new Run(data, events);
+}
+
+export class Run {
+  /** @param {RunData} data @param {TraceEvent[]} events */
+  constructor(data, events) {
+    this.data = data;
+    this.trace = data.trace;
+    this.clock = new Clock(data);
+    this.events = events;
+    this.functions = data.trace.functions ?? [];
+    this.servers = data.trace.nodes.filter((node) => node.kind === "server").map((node) => node.name);
+    this.states = new States(this.events, data.trace.windows ?? []);
+    this.operations = new Map(data.operations.map((operation) => [operation.index, operation]));
+    this.operationsByClient = groupBy(data.operations, (operation) => operation.client);
+    this.rolesByNode = groupBy(data.roles, (role) => role.nodes[0]);
+    /** The end of the recording of roles. A role that lasts until then was never seen to end. */
+    this.rolesEnd = data.roles.reduce((latest, role) => Math.max(latest, role.end), 0);
+    this.eventsByOperation = groupBy(this.events, (event) => event.operation);
+    this.eventsByTime = groupBy(this.events, (event) => event.time);
+    this.killsAndStarts = events.filter((event) => event.kind === "kill" || event.kind === "start");
+    this.effects = groupBy(this.events, (event) => event.cause);
+    this.keySegments = (data.trace.keys ?? []).flatMap((key) => [`.${key}`, `[${JSON.stringify(key)}]`]);
+    this.failure = this.event(data.trace.failure);
+
+    /**
+     * For each function, the number of events that executed each line.
+     * @type {number[][]}
+     */
+    this.hits = this.functions.map(() => []);
+    for (const call of this.events.flatMap((event) => (event.repeats_code ? [] : (event.code ?? [])))) {
+      const hits = this.hits[call.function];
+      for (const line of call.lines) hits[line] = (hits[line] ?? 0) + 1;
+    }
+  }
+
+  /** @param {number | undefined} id */
+  event(id) {
+    if (id === undefined) return undefined;
+    const found = this.events.at(bisect(this.events, (event) => event.id < id));
+    return found?.id === id ? found : undefined;
+  }
+
+  /**
+   * The last event up to a time, or else the first event.
+   * @param {number} time
+   */
+  eventAt(time) {
+    return this.events.at(Math.max(0, bisect(this.events, (event) => event.time <= time) - 1));
+  }
+
+  /**
+   * The role of a server at a time, or the fault that has stopped it.
+   * @param {string} node
+   * @param {number} time
+   */
+  roleAt(node, time) {
+    const isCurrent = (/** @type {number} */ end) => time < end || (time === end && end === this.rolesEnd);
+    return this.rolesByNode.get(node)?.findLast(({ start, end }) => start <= time && isCurrent(end));
+  }
+
+  /** @param {string} node @param {TraceEvent} event */
+  isKilled(node, event) {
+    return this.killsAndStarts.findLast((other) => other.node === node && other.id <= event.id)?.kind === "kill";
+  }
+
+  /**
+   * The open operation of a client.
+   * @param {string} client
+   * @param {number} time
+   */
+  operationAt(client, time) {
+    const operations = this.operationsByClient.get(client) ?? [];
+    const latest = operations[bisect(operations, (operation) => operation.start <= time) - 1];
+    return latest && time < (latest.end ?? Infinity) ? latest : undefined;
+  }
+
+  /**
+   * Such as `server.py:92`.
+   * @param {Location} location
+   */
+  locationText(location) {
+    return `${this.functions[location.function].file.split("/").at(-1)}:${location.line}`;
+  }
+}

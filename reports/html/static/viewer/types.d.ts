@@ -1,0 +1,137 @@
+// The data in a report. reports/events/schema.py and reports/html/viewer/data.py document the fields.
+
+export type Value = null | boolean | number | string | Value[] | Fields;
+export type Fields = { [segment: string]: Value };
+export type Path = string[];
+
+export type Location = { function: number; line: number };
+export type SourceFunction = { file: string; name: string; first_line: number; source?: string[] };
+export type Call = { function: number; lines: number[]; depth?: number; entry?: number; is_minor?: boolean };
+export type Message = {
+  type?: string;
+  fields?: Fields;
+  data?: string;
+  size?: number;
+  connection?: string;
+  is_decoded?: boolean;
+};
+export type Send = { to: string; message: Message; receipts?: number[]; at?: Location };
+export type Change = { path: Path; action: "set" | "delete" | "append"; before?: Value; after?: Value; at?: Location };
+export type TraceNode = { name: string; kind: "server" | "client"; group?: string };
+export type TraceWindow = { first: number; last: number; snapshots?: Record<string, Fields> };
+export type FinalState = { node: string; is_up: boolean; timers?: string[]; in_flight?: number; tasks?: string[] };
+
+export type FileCall = {
+  call: string;
+  path: string;
+  new_path?: string;
+  offset?: number;
+  size?: number;
+  data?: string;
+  lost?: boolean;
+  interrupted?: boolean;
+  at?: Location;
+};
+
+/** An event with its row. `index` is its position among the events that the report includes. */
+export type TraceEvent = {
+  id: number;
+  time: number;
+  kind: string;
+  node?: string;
+  text?: string;
+  sender?: string;
+  message?: Message;
+  sent?: number;
+  server?: string;
+  cause?: number;
+  operation?: number;
+  targets?: string[];
+  role?: string;
+  previous_role?: string;
+  sends?: Send[];
+  changes?: Change[];
+  files?: FileCall[];
+  synced?: boolean;
+  code?: Call[];
+  executed_by?: string;
+  repeats_code?: boolean;
+  errors?: string[];
+  details?: Record<string, string>;
+  approximate_time?: boolean;
+  key?: { reason: string; rank: number };
+  index: number;
+  place: string;
+  label: string;
+  detail: string;
+  effect: string;
+};
+
+export type Trace = {
+  nodes: TraceNode[];
+  total: number;
+  failure?: number;
+  keys?: string[];
+  windows?: TraceWindow[];
+  functions?: SourceFunction[];
+  can_stop?: boolean;
+  ownership?: { key: string; group: string; start: number; end: number }[];
+  final_states?: FinalState[];
+  conclusions?: { point_of_no_return?: number };
+};
+
+export type Operation = {
+  index: number;
+  client: string;
+  server: string;
+  request: string;
+  response: string;
+  outcome: string;
+  error: string;
+  start: number;
+  end: number | null;
+};
+
+export type Interval = { name: string; text: string; nodes: string[]; start: number; end: number };
+export type LogLine = { server: string; time: number; text: string };
+export type Range = [start: number, end: number];
+
+export type RunData = {
+  trace: Trace;
+  span: Range;
+  origin: number;
+  time_labels: [number, string][] | null;
+  operations: Operation[];
+  operations_span: Range;
+  counterexample: number[];
+  culprit: number | null;
+  is_stuck: boolean;
+  roles: Interval[];
+  faults: Interval[];
+  logs: LogLine[];
+  is_redacted: boolean;
+};
+
+/** The one selection of all tabs. `event` is the last event up to `time` if the selected item has none of its own. */
+export type Selection = { time: number; event?: TraceEvent; operation?: number; log?: number };
+
+export type Filter = {
+  level: string;
+  search: string;
+  node: string;
+  type: string;
+  line?: Location;
+};
+
+export type View = {
+  tab: string;
+  panel: string;
+  selection: Selection;
+  filter: Filter;
+  range?: Range;
+  field?: { node: string; path: Path };
+  /** The source line to scroll to. */
+  location?: Location;
+  /** The events in the table. */
+  rows: TraceEvent[];
+};

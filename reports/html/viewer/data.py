@@ -1,0 +1,169 @@
+"""The data that a report embeds for each run. `static/viewer/types.d.ts` declares the same types for the front end."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import STOPS
+from splitbrain.nemesis.injection.cluster_state import PRIMARY_ROLES
+
+from ...events.rows import Row, rows_of
+from ...events.schema import Event, Trace
+from ...formatting.clients import client_names
+from ...formatting.fault_spans import spans
+from ...formatting.text import error_of, keyed_request, sanitize_text, truncate_text
+from ...formatting.times import format_of
+from ...model.checked_run import CheckedRun
+from ...model.server_record import LogLine
+from ...trace.history_events import fault_text, response_text
+
+MOST_OPERATIONS: Final = 1_000
+MOST_UNRESOLVED: Final = 200
+MOST_LOG_LINES: Final = 2_000
+LONGEST_LOG_LINE: Final = 1_000
+
+
+class OperationRow(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    index: int
+    client: str
+    server: str
+    request: str
+    response: str
+    outcome: str
+    error: str
+    start: int
+    end: int | None
+
+
+class Interval(msgspec.Struct, frozen=True):
+    """A fault, whose `name` is its family, or the status of one server: `leader`, another `role`, or `stopped`."""
+
+    name: str
+    text: str
+    nodes: tuple[str, ...]
+    start: int
+    end: int
+
+
+class RunData(msgspec.Struct, frozen=True, kw_only=True):
+    """Times are nanoseconds on the clock of the history."""
+
+    trace: Trace
+    """Without its events, which are in `rows`."""
+    rows: list[tuple[Event, Row]]
+    span: tuple[int, int]
+    origin: int
+    time_labels: list[tuple[int, str]] | None
+    """The text of each time, if a history file has dates or plain numbers."""
+    operations: list[OperationRow]
+    operations_span: tuple[int, int]
+    """The part of the run of which every operation is included."""
+    counterexample: list[int]
+    culprit: int | None
+    is_stuck: bool
+    roles: list[Interval]
+    faults: list[Interval]
+    logs: list[LogLine]
+    is_redacted: bool = False
+
+
+def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, is_redacted: bool = False) -> RunData:
+    """Of a long run, only the operations and log lines around the failure are included."""
+    record, history = run.record, run.history
+    clock = format_of(history, record.started_at)
+    times = [record.started_at, record.ended_at, *(event.time for event in trace.events)]
+    start, end = min(times), max(times)
+
+    everything = history.operations
+    window = _window(run, [operation.invoked for operation in everything], MOST_OPERATIONS)
+    proof = [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
+    culprit = run.violation.operation if run.violation else None
+    unresolved = _unresolved(everything[: window.start], counterexample)
+    included = {culprit, *proof, *(operation.index for operation in (*unresolved, *everything[window]))}
+    operations = _operation_rows(run, [operation for operation in everything if operation.index in included])
+    times += (time for row in operations for time in (row.start, row.end) if time is not None)
+
+    faults = list(_faults(run, end))
+    return RunData(
+        trace=replace(trace, events=()),
+        rows=rows_of(trace),
+        span=(start, end),
+        origin=clock.origin,
+        time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
+        operations=operations,
+        operations_span=(
+            everything[window.start].invoked if window.start else start,
+            everything[window.stop].invoked if window.stop < len(everything) else end,
+        ),
+        counterexample=proof,
+        culprit=culprit,
+        is_stuck=run.violation is not None and run.violation.kind == "liveness",
+        roles=list(_roles(run, faults)),
+        faults=faults,
+        logs=[] if is_redacted else _logs(run, trace),
+        is_redacted=is_redacted,
+    )
+
+
+def _window(run: CheckedRun, times: Sequence[int], most: int) -> slice:
+    """Up to `most` items, three quarters of them before the failure. A passing run shows its first items."""
+    if run.violation is None:
+        return slice(0, most)
+    failure = len(times) if run.violated_at is None else bisect_right(times, run.violated_at)
+    first = max(0, min(failure - most * 3 // 4, len(times) - most))
+    return slice(first, first + most)
+
+
+def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
+    """Earlier operations on the counterexample's keys that got no response, so they may still take effect."""
+    keys = {operation.key for operation in counterexample.operations} if counterexample else set()
+    return [each for each in earlier if each.outcome == "info" and each.key in keys][-MOST_UNRESOLVED:]
+
+
+def _operation_rows(run: CheckedRun, operations: Sequence[Operation]) -> list[OperationRow]:
+    clients = client_names(run.history.operations, run.history.labels)
+    servers = run.servers.asked if run.servers else {}
+    return [
+        OperationRow(
+            index=operation.index,
+            client=clients[operation.process],
+            server=servers.get(operation.index, ""),
+            request=keyed_request(operation),
+            response=response_text(run, operation),
+            outcome=operation.outcome,
+            error=error_of(operation) if operation.error else "",
+            start=operation.invoked,
+            end=operation.completed,
+        )
+        for operation in operations
+    ]
+
+
+def _faults(run: CheckedRun, end: int) -> Iterator[Interval]:
+    for fault in spans(run.history.nemesis, run.record.effects):
+        text = truncate_text(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
+        yield Interval(
+            sanitize_text(fault.family), text, fault.targets, fault.start, end if fault.stop is None else fault.stop
+        )
+
+
+def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
+    """A later interval covers an earlier one."""
+    for span in run.servers.roles if run.servers else ():
+        name = "leader" if span.role in PRIMARY_ROLES else "role"
+        yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
+    for fault in faults:
+        if fault.name in STOPS:
+            yield from (Interval("stopped", fault.name, (node,), fault.start, fault.end) for node in fault.nodes)
+
+
+def _logs(run: CheckedRun, trace: Trace) -> list[LogLine]:
+    lines = sorted((*run.servers.logs, *run.servers.events), key=lambda line: line.time) if run.servers else []
+    lines = lines or [LogLine(event.node, event.time, event.text) for event in trace.events if event.kind == "log"]
+    window = _window(run, [line.time for line in lines], MOST_LOG_LINES)
+    return [replace(line, text=truncate_text(line.text, LONGEST_LOG_LINE)) for line in lines[window]]

@@ -1,0 +1,68 @@
+"""The rows of the report's fault table."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from splitbrain.nemesis.display import format_fault_detail
+from splitbrain.nemesis.fault import Effect
+
+from ...formatting.fault_spans import Span
+from ...formatting.times import TimeFormat
+
+
+@dataclass(frozen=True)
+class FaultRow:
+    """`remark` says how the fault differed from the planned one."""
+
+    unit: int | None
+    family: str
+    targets: str
+    active: str
+    effect: str
+    remark: str
+
+
+def fault_rows(effects: Sequence[Effect], faults: Sequence[Span], clock: TimeFormat) -> list[FaultRow]:
+    """A run records the `effects` of its faults. A history from elsewhere has only their intervals."""
+    if effects:
+        return [_effect_row(effect, clock) for effect in _in_order(effects, faults)]
+    return [_span_row(fault, clock) for fault in sorted(faults, key=lambda fault: fault.start)]
+
+
+def _in_order(effects: Sequence[Effect], faults: Sequence[Span]) -> list[Effect]:
+    """The effects with the times that the history has for them, sorted by time; those that never began come last.
+
+    In real time a fault is written to the history a little after it was begun. Traces and plots show that time.
+    """
+    recorded = {fault.unit: fault for fault in faults}
+    timed = [
+        msgspec.structs.replace(effect, started=fault.start, stopped=fault.stop)
+        if (fault := recorded.get(effect.unit))
+        else effect
+        for effect in effects
+    ]
+    return sorted(timed, key=lambda effect: (effect.started is None, effect.started))
+
+
+def _effect_row(effect: Effect, clock: TimeFormat) -> FaultRow:
+    return FaultRow(
+        unit=effect.unit,
+        family=effect.family,
+        targets=format_fault_detail(effect.detail) or ", ".join(effect.targets),
+        active=clock.between(effect.started, effect.stopped),
+        effect=effect.done,
+        remark=format_fault_detail(effect.downgraded),
+    )
+
+
+def _span_row(fault: Span, clock: TimeFormat) -> FaultRow:
+    return FaultRow(
+        unit=fault.unit,
+        family=fault.family,
+        targets=", ".join(fault.targets) or format_fault_detail(fault.detail),
+        active=clock.between(fault.start, fault.stop),
+        effect="",
+        remark=format_fault_detail(fault.detail) if fault.targets else "",
+    )

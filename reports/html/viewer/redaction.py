@@ -1,0 +1,133 @@
+"""Copies the parts of a run that are safe to share, for a redacted report.
+
+Only the fields in `SHARED_FIELDS` are copied, so a new field stays private until it is added there. Free text is
+omitted, because a crash description, an error or a warning can quote a log, a path or the value of a variable.
+"""
+
+import dataclasses
+from pathlib import PurePath
+from typing import Any, Final, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.fault import Effect
+
+from ...events.schema import Event, FileCall, KeyEventReason, Message, Send, Trace, Window
+from ...model.checked_run import CheckedRun
+from ...model.origin import CRASH, Origin
+from ...model.record import Crash, Finding, Liveness, RunRecord
+from ...model.server_record import ServerRecord
+
+S = TypeVar("S", bound=Struct)
+
+REDACTED: Final = "(redacted)"
+SHARED_FIELDS: Final[dict[type, str]] = {
+    RunRecord: "grade again started_at healed_at ended_at event_log clients server_count cut_short doubts reason_code",
+    Crash: "node time excuse server",
+    Origin: "finder error function line",
+    Finding: "monitor node time is_assertion is_check is_ignored",
+    Liveness: "promised met since",
+    Effect: "unit family started stopped targets count detail packets moot",
+    Operation: "index process f key input output outcome call return_ invoked completed node",
+    ServerRecord: "names asked roles unconfirmed",
+    Trace: "format nodes total origin failure keys ownership",
+    Window: "first last",
+    Event: "id time kind node sender sent server cause operation fault targets role previous_role synced",
+    KeyEventReason: "rank",
+    Send: "to receipts",
+    Message: "size connection",
+    FileCall: "call path new_path offset size lost interrupted",
+}
+SHARED_FACTS: Final = ("system", "bug", "workload", "seed", "servers", "clients", "world")
+SHARED_DETAILS: Final = ("findings", "levels", "model", "witness", "by_key")
+EVENTS_WITH_SHARED_TEXT: Final = ("invoke", "complete", "timer", "fault", "heal", "role")
+
+
+def redacted(run: CheckedRun) -> CheckedRun:
+    """Return the run without source code, state, logs, error messages and network payloads."""
+    history = run.history.with_operations(map(_shared, run.history.operations)).with_warnings(())
+    return CheckedRun(
+        _record(run.record),
+        history,
+        [_verdict(verdict) for verdict in run.verdicts],
+        run.servers and _shared(run.servers, logs=()),
+        run.trace and _trace(run.trace, EVENTS_WITH_SHARED_TEXT),
+    )
+
+
+def without_solution(run: CheckedRun) -> CheckedRun:
+    """Return a lab's run without source code, state and logs. The student still needs the failure's description."""
+    crashes = tuple(replace(crash, traceback=()) for crash in run.record.crashes)
+    servers = run.servers and _shared(run.servers, logs=())
+    trace = None
+    if run.trace is not None:
+        trace = _trace(run.trace, (*EVENTS_WITH_SHARED_TEXT, "violation", "crash"))
+        trace = replace(trace, conclusions=run.trace.conclusions)
+    return CheckedRun(replace(run.record, crashes=crashes), run.history, run.verdicts, servers, trace)
+
+
+def _shared(original: S, **redacted_fields: Any) -> S:
+    fields = {name: getattr(original, name) for name in SHARED_FIELDS[type(original)].split()}
+    return type(original)(**fields, **redacted_fields)
+
+
+def _record(record: RunRecord) -> RunRecord:
+    has_no_path = [(name, value) for name, value in record.facts if PurePath(value).name == value]
+    return _shared(
+        record,
+        sentence="the details of this run are redacted",
+        facts=tuple((name, value) for name, value in has_no_path if name in SHARED_FACTS),
+        command="",
+        effects=tuple(map(_shared, record.effects)),
+        findings=tuple(_shared(finding, sentence=REDACTED) for finding in record.findings),
+        liveness=_shared(record.liveness, sentence=record.liveness.sentence and REDACTED),
+        crashes=tuple(map(_crash, record.crashes)),
+    )
+
+
+def _crash(crash: Crash) -> Crash:
+    origin = crash.origin or Origin(CRASH)
+    sentence = f"{crash.node or crash.server or 'the system'} crashed: {origin.error or REDACTED}"
+    return _shared(crash, sentence=sentence, origin=_shared(origin, file=PurePath(origin.file).name))
+
+
+def _verdict(verdict: Verdict) -> Verdict:
+    """A conclusive verdict only describes operations. The reason for an unknown one can quote an error."""
+    return Verdict(
+        checker=verdict.checker,
+        validity=verdict.validity,
+        reason=REDACTED if verdict.validity is Validity.UNKNOWN else verdict.reason,
+        evidence=tuple(map(_counterexample, verdict.evidence)),
+        details={name: value for name, value in verdict.details.items() if name in SHARED_DETAILS},
+    )
+
+
+def _counterexample(evidence: Evidence) -> Evidence:
+    operations, relaxed = tuple(map(_shared, evidence.operations)), tuple(map(_shared, evidence.relaxed))
+    return dataclasses.replace(evidence, operations=operations, relaxed=relaxed, stuck=None)
+
+
+def _trace(trace: Trace, kinds_with_text: tuple[str, ...]) -> Trace:
+    events = tuple(_event(event, keeps_text=event.kind in kinds_with_text) for event in trace.events)
+    return _shared(trace, events=events, windows=tuple(map(_shared, trace.windows)))
+
+
+def _event(event: Event, *, keeps_text: bool) -> Event:
+    return _shared(
+        event,
+        text=event.text if keeps_text or not event.text else REDACTED,
+        message=event.message and _message(event.message),
+        sends=tuple(_shared(send, message=_message(send.message)) for send in event.sends),
+        files=tuple(map(_shared, event.files)),
+        key=event.key and _shared(event.key, reason=""),
+        approximate_time=event.approximate_time,
+    )
+
+
+def _message(message: Message) -> Message:
+    """Keep the messages of nodes. Bytes from a connection, decoded or not, can contain a login."""
+    is_from_connection = message.size is not None or message.connection or message.data or message.is_decoded
+    return _shared(message, type=message.type, fields={} if is_from_connection else message.fields)

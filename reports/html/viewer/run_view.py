@@ -1,0 +1,183 @@
+"""The values that the report's templates show of one run. Each is computed only if a template asks for it."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Final, Literal
+
+from markupsafe import Markup
+
+from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
+from ...counterexample.explain import Explanation, explanations
+from ...events.schema import Field, Trace
+from ...formatting.clients import client_names
+from ...formatting.fault_spans import spans
+from ...formatting.times import TimeFormat, format_of, has_durations
+from ...metrics.crash_points import place_label
+from ...metrics.fault_phase import under_faults
+from ...metrics.latency import Count, counts
+from ...model.assertions import Assertion
+from ...model.checked_run import CheckedRun
+from ...trace.from_history import trace_of_history
+from ..charts import Charts, charts
+from ..linearization import Linearization, linearization_of
+from ..timeline import Axis, timeline
+from .data import RunData, run_data
+from .fault_rows import FaultRow, fault_rows
+from .packing import packed
+
+MOST_COUNTEREXAMPLES: Final = 50
+"""For each checker."""
+
+
+@dataclass(frozen=True)
+class RunView:
+    """`adapted` is the history as the `checkers` were given it, if that differs from the run's."""
+
+    name: Literal["shrunk", "original"]
+    run: CheckedRun
+    checkers: Sequence[Checker]
+    adapted: History | None = None
+    is_redacted: bool = False
+
+    @cached_property
+    def trace(self) -> Trace:
+        return self.run.trace or trace_of_history(self.run)
+
+    @cached_property
+    def data(self) -> RunData:
+        return run_data(self.run, self.trace, self.counterexample, is_redacted=self.is_redacted)
+
+    @property
+    def packed_data(self) -> str:
+        return packed(self.data)
+
+    @property
+    def first_tab(self) -> str:
+        if self.run.trace and self.trace.events:
+            return "trace"
+        return "counterexample" if self.explanations else "summary"
+
+    @property
+    def details(self) -> list[str]:
+        """The facts below the headline of a passing run."""
+        record = self.run.record
+        if record.grade != "valid" or not record.summary or record.tested is None:
+            return []
+        return [record.tested.summary, *record.notes, *(caveat.text for caveat in record.caveats)]
+
+    @cached_property
+    def conclusions(self) -> list[Field]:
+        """The labelled fields below the headline."""
+        record = self.run.record
+        fields = [Field("Lab case", value) for name, value in record.facts if name == "demands"]
+        if sign := self.run.earlier_sign:
+            events = (event.id for event in self.trace.events if event.kind == "violation" and event.time == sign.time)
+            fields.append(Field("Broken invariant", sign.name, next(events, None)))
+        fields += self.trace.conclusions.fields
+        if record.place and all(field.value != record.place for field in fields):
+            fields.append(Field(place_label(record.effects), record.place))
+        return fields
+
+    @cached_property
+    def counterexample(self) -> Evidence | None:
+        """The counterexample of the headline."""
+        culprit = self.run.violation and self.run.violation.operation
+        found = (each for verdict in self.run.verdicts for each in verdict.evidence if each.culprit == culprit)
+        return next(found, None)
+
+    @cached_property
+    def explanations(self) -> list[Explanation]:
+        """The counterexamples in words, the headline's first."""
+        explained: list[Explanation] = []
+        for verdict in sorted(self.run.verdicts, key=lambda verdict: self.counterexample not in verdict.evidence):
+            ordered = sorted(verdict.evidence, key=lambda each: each is not self.counterexample)
+            shown = replace(verdict, evidence=tuple(ordered[:MOST_COUNTEREXAMPLES]))
+            explained += explanations(shown, self.run.history, self.run.record.started_at)
+        return explained
+
+    @property
+    def more_counterexamples(self) -> int:
+        return sum(len(verdict.evidence) for verdict in self.run.verdicts) - len(self.explanations)
+
+    @property
+    def counterexample_timeline(self) -> Markup:
+        """The counterexample, and the concurrent operations on its keys."""
+        assert self.counterexample is not None
+        proof = self.counterexample.operations
+        first = min((each.invoked for each in proof), default=0)
+        last = max((each.completed or each.invoked for each in proof), default=0)
+        keys = {each.key for each in proof}
+        begun = (each for each in self.run.history.operations if each.key in keys and each.invoked <= last)
+        concurrent = [each for each in begun if (each.completed or each.invoked) >= first]
+        axis = replace(self.axis, first=first, last=last)
+        return self._timeline(axis, concurrent, cycle=bool(self.counterexample.cycle))
+
+    @property
+    def whole_timeline(self) -> Markup:
+        return self._timeline(self.axis, self.run.history.operations, cycle=False)
+
+    @cached_property
+    def linearization(self) -> Linearization | None:
+        return linearization_of(self.run, self.checkers, self.adapted)
+
+    @cached_property
+    def clock(self) -> TimeFormat:
+        return format_of(self.run.history, self.run.record.started_at)
+
+    @cached_property
+    def axis(self) -> Axis:
+        record, history = self.run.record, self.run.history
+        end = max(record.ended_at, history.span[1]) if len(history) else record.ended_at
+        return Axis(record.started_at, end, self.clock.origin, self.clock.labels)
+
+    @cached_property
+    def charts(self) -> Charts | None:
+        history = self.run.history
+        return charts(self.run, self.axis) if len(history) and has_durations(history) else None
+
+    @property
+    def latencies(self) -> Sequence[Count]:
+        return counts(self.run.history.operations)
+
+    @cached_property
+    def faults(self) -> list[FaultRow]:
+        return fault_rows(self.run.record.effects, spans(self.run.history.nemesis, self.run.record.effects), self.clock)
+
+    @cached_property
+    def fault_events(self) -> dict[int, int]:
+        """The id of the first event of each fault."""
+        return {event.fault: event.id for event in reversed(self.trace.events) if event.fault is not None}
+
+    @property
+    def under_faults(self) -> Sequence[str]:
+        return under_faults(self.run.record, self.run.history)
+
+    @property
+    def assertions(self) -> list[Assertion]:
+        return sorted(self.run.record.assertions, key=lambda each: (each.met or not each.is_wanted, each.message))
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        return (*self.run.record.warnings, *self.run.history.warnings)
+
+    def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
+        history = self.run.history
+        names, faults = (
+            client_names(history.operations, history.labels),
+            spans(history.nemesis, self.run.record.effects),
+        )
+        return timeline(
+            axis,
+            operations,
+            names,
+            faults,
+            self.run.servers,
+            self.counterexample,
+            cycle=cycle,
+            has_result=self.run.has_result,
+        )

@@ -1,0 +1,1 @@
+"""Latency, coverage and search cost."""

@@ -1,0 +1,100 @@
+"""The assertions inside servers: whether a run met each of them, and how many runs of a series did."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Final, Literal
+
+import msgspec
+
+from ..formatting.text import pluralize
+
+AssertionKind = Literal["always", "always_or_unreachable", "sometimes", "reachable", "unreachable"]
+
+GOALS: Final = ("sometimes", "reachable")
+"""These kinds name a state that runs should reach. The other kinds are invariants."""
+MAY_BE_LOST: Final = "assertions may have been lost"
+"""The reason of an `unknown` run begins so. What differs from run to run follows after a semicolon."""
+
+
+class Assertion(msgspec.Struct, frozen=True, kw_only=True):
+    """One assertion in one run, over all servers. `location` is such as `store.py:25`, or "".
+
+    A `sometimes` is `met` if it was true once. The other kinds are met if a server reached them.
+    """
+
+    kind: AssertionKind
+    message: str
+    location: str = ""
+    met: bool = False
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether a run tests less if it does not meet it."""
+        return self.kind in (*GOALS, "always")
+
+
+class Share(msgspec.Struct, frozen=True, kw_only=True):
+    """An assertion that was `met` in so many of the `runs` of its system."""
+
+    kind: AssertionKind
+    message: str
+    location: str
+    met: int
+    runs: int
+
+    @property
+    def words(self) -> str:
+        """The share, such as `3 of 12 runs (25%)`."""
+        if not self.met:
+            return "never met" if self.kind in GOALS else "never reached"
+        percent = 100 if self.met == self.runs else min(99, max(1, round(100 * self.met / self.runs)))
+        return f"{self.met:,} of {pluralize(self.runs, 'run')} ({percent}%)"
+
+
+class Shares:
+    """Counts the runs of one system that met each assertion."""
+
+    def __init__(self) -> None:
+        self._runs = 0
+        self._met = Counter[tuple[AssertionKind, str]]()
+        self._locations: dict[tuple[AssertionKind, str], str] = {}
+
+    def add(self, assertions: Iterable[Assertion]) -> None:
+        """Count a run that has seen these assertions."""
+        self._runs += 1
+        for each in filter(lambda each: each.is_wanted, assertions):
+            self._met[each.kind, each.message] += each.met
+            self._locations.setdefault((each.kind, each.message), each.location)
+
+    def listed(self) -> tuple[Share, ...]:
+        """Those that no run met come first. Then goals come before `always`, and rare ones before frequent ones."""
+        shares = (
+            Share(kind=kind, message=message, location=self._locations[kind, message], met=met, runs=self._runs)
+            for (kind, message), met in self._met.items()
+        )
+        return tuple(
+            sorted(
+                shares, key=lambda share: (share.met > 0, share.kind not in GOALS, share.met, share.message, share.kind)
+            )
+        )
+
+
+def shares_sentence(shares: Sequence[Share]) -> str:
+    """The heading of a list of shares."""
+    unmet = sum(not share.met for share in shares)
+    if not unmet:
+        return "each was met in at least one run"
+    return f"no run met {unmet:,} of these {len(shares):,}, so a pass says nothing about those cases"
+
+
+def run_sentence(assertions: Sequence[Assertion]) -> str:
+    """The assertions of one run in short, such as `2 of 3 invariants checked; 1 of 4 sometimes/reachable met`."""
+    goals = [each.met for each in assertions if each.kind in GOALS]
+    # An `unreachable` needs no visit to be checked.
+    invariants = [each.met or each.kind == "unreachable" for each in assertions if each.kind not in GOALS]
+    parts = []
+    if invariants:
+        parts.append(f"{sum(invariants):,} of {pluralize(len(invariants), 'invariant')} checked")
+    if goals:
+        parts.append(f"{sum(goals):,} of {len(goals):,} sometimes/reachable met")
+    return "; ".join(parts)

@@ -1,0 +1,79 @@
+"""A judged run, with everything that the terminal and the page show of it."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
+from ..events.schema import Trace
+from ..formatting.text import pluralize
+from .failure import failure_of
+from .record import Finding, RunRecord, Size
+from .server_record import ServerRecord
+from .violation import Violation, violation_of
+
+
+@dataclass(frozen=True)
+class CheckedRun:
+    record: RunRecord
+    history: History
+    verdicts: Sequence[Verdict]
+    servers: ServerRecord | None = None
+    trace: Trace | None = None
+
+    @cached_property
+    def violation(self) -> Violation | None:
+        return violation_of(self)
+
+    @cached_property
+    def culprit(self) -> Operation | None:
+        """The operation with the wrong answer, if the violation is one."""
+        if self.violation is None or self.violation.operation is None:
+            return None
+        return next((each for each in self.history.operations if each.index == self.violation.operation), None)
+
+    def has_result(self, operation: Operation) -> bool:
+        """Whether operations with this name return a value, so that a missing output is shown as null."""
+        return operation.f in self._functions_with_results
+
+    @cached_property
+    def _functions_with_results(self) -> set[str]:
+        functions = {each.f for each in self.history.operations if each.outcome == "ok" and each.output is not None}
+        if self.culprit is not None and self.violation is not None and self.violation.allowed:
+            functions.add(self.culprit.f)
+        return functions
+
+    @property
+    def violated_at(self) -> int | None:
+        """The time of the wrong answer, the crash, the broken invariant or the first request that was not served."""
+        if self.culprit is not None:
+            return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
+        failure = failure_of(self)
+        return None if failure is None or failure.kind == "answer" else failure.time
+
+    @property
+    def earlier_sign(self) -> Finding | None:
+        """The first invariant that broke before the wrong answer."""
+        at = self.violated_at if self.culprit else None
+        return next((each for each in self.record.findings if at and each.time <= at and not each.is_check), None)
+
+    @property
+    def size(self) -> Size:
+        return self.record.size(len(self.history))
+
+
+def reduction(small: Size, recorded: Size) -> str:
+    """Compares the sizes of two runs: `operations 118 → 4, faults 21 → 1`."""
+    counts = {"operations": (recorded.operations, small.operations), "faults": (recorded.faults, small.faults)}
+    text = ", ".join(f"{noun} {before:,} → {now:,}" for noun, (before, now) in counts.items())
+    # The total would differ from the option `servers` in a system with several groups or a view service.
+    removed = recorded.servers - small.servers
+    return f"{text}, {pluralize(removed, 'server')} removed" if removed > 0 else text
+
+
+def shrinkage(small: Size, recorded: Size) -> str:
+    """The same as a heading: `Shrunk run: operations 118 → 4, faults 21 → 1`."""
+    return f"Shrunk run: {reduction(small, recorded)}"

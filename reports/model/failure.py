@@ -1,0 +1,237 @@
+"""The failure of a run as one value. Only this module decides what has failed, and whether two runs fail alike."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final, Literal, Protocol
+
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
+from ..formatting.normalize import normalize_message
+from . import legacy
+from .origin import CRASH, LIVENESS, Origin
+from .record import Crash, Finding, RunRecord
+from .suspects import named_operations
+
+FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
+
+MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
+"""The names for a read that misses a write. Later reads decide between them."""
+LONGEST_TERM: Final = 3
+"""An anomaly of at most so many words is part of the name, as in `set: lost`."""
+
+IGNORED_PREFIX: Final = "ignored: "
+"""The label of the warnings in `RunRecord.ignored`."""
+UNWEIGHED: Final = "the search skipped time or used larger sizes, and no rerun has ruled that out as the cause"
+"""The warning for the doubt `control-pending`."""
+
+
+class Graded(Protocol):
+    """A run with its grade and its verdicts."""
+
+    @property
+    def record(self) -> RunRecord: ...
+    @property
+    def history(self) -> History: ...
+    @property
+    def verdicts(self) -> Sequence[Verdict]: ...
+
+
+@dataclass(frozen=True)
+class Failure:
+    """One thing that was wrong in a run.
+
+    `name` is what all outputs call it, such as `stale read` or `crash: SIGSEGV`. `time` is when it showed
+    (nanoseconds). `source` is its record; lost liveness has none. `cause` is its message without details. Users'
+    `known` patterns and old campaign histories are matched against that text, and nothing else may depend on it.
+    """
+
+    kind: FailureKind
+    origin: Origin
+    name: str
+    time: int
+    cause: str
+    source: Verdict | Crash | Finding | None = None
+    evidence: Evidence | None = None
+    anomaly: str = ""
+    operation: str = ""
+    """The kind of operation whose response showed the anomaly, such as `get`."""
+
+    @property
+    def finder(self) -> str:
+        return self.origin.finder
+
+    @property
+    def key(self) -> str:
+        """A short label for files, such as `linearizable: lost write`. Several origins may share one."""
+        if self.kind == "crash":
+            return self.name
+        return f"{self.finder}: {self.anomaly}" if self.anomaly else self.finder
+
+    @property
+    def operations(self) -> Sequence[Operation]:
+        """The operations that show a wrong answer."""
+        return () if self.evidence is None else self.evidence.operations
+
+    def has_key(self, key: str) -> bool:
+        """Whether a regression test that stores this key guards against the failure."""
+        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
+        return key in (self.key, *(f"{self.finder}: {each}" for each in anomalies))
+
+    def is_same(self, other: "Failure | None") -> bool:
+        """Whether the other failure is this bug, so that its run may replace this one.
+
+        A check reports only its name and its output, so half of the output's words must match too. For example, a
+        check of orders also fails once a test is so small that it has no orders.
+        """
+        if other is None or other.origin != self.origin:
+            return False
+        return self.kind != "check" or 2 * len(other._words & self._words) >= len(other._words)
+
+    def is_related(self, other: "Failure | None", *, in_race: bool = False) -> bool:
+        """Whether this bug may show as the other failure in a run with different requests. Same failures are related.
+
+        Later reads decide between a stale read and a lost write. One race can produce any anomaly of a checker.
+        """
+        if other is None or (other.kind, other.finder) != (self.kind, self.finder):
+            return False
+        if self.kind == "answer":
+            return in_race or other.anomaly == self.anomaly or {other.anomaly, self.anomaly} <= {*MISSED_WRITES}
+        return self.kind == "liveness" or other.origin == self.origin
+
+    @property
+    def _words(self) -> set[str]:
+        output = self.source.reason or self.source.sentence if isinstance(self.source, Finding) else ""
+        return set(re.findall(r"\b[^\W\d]+\b", output))
+
+
+def failure_of(run: Graded) -> Failure | None:
+    """The failure that is shown and shrunk; None unless the run is invalid or crashed."""
+    return next(failures_of(run), None)
+
+
+def anomaly_of(run: Graded) -> str:
+    """The anomaly of the run's failure; "" if it has none."""
+    failure = failure_of(run)
+    return failure.anomaly if failure else ""
+
+
+def failures_of(run: Graded) -> Iterator[Failure]:
+    """All failures of a run: wrong answers, then crashes, then broken invariants and checks, then lost liveness."""
+    record = run.record
+    if record.grade not in ("invalid", "crashed"):
+        return
+    wrong = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
+    yield from (_of_answer(verdict, run) for verdict in sorted(wrong, key=lambda each: not each.evidence))
+    yield from inner_failures(record.crashes, record.findings)
+    liveness = record.liveness
+    if liveness.promised and not liveness.met:
+        time = record.ended_at if liveness.since is None else liveness.since
+        words = normalize_message(legacy.first_clause(liveness.sentence))
+        yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {words}")
+
+
+def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
+    """The failures that no history shows."""
+    yield from (_of_crash(crash) for crash in crashes if not crash.excuse)
+    yield from (_of_finding(each) for each in sorted(findings, key=lambda each: each.time) if not each.is_ignored)
+
+
+def first_sign(run: Graded) -> Failure | None:
+    """The crash or the broken invariant behind a wrong answer, if the run has one. Otherwise its failure.
+
+    Runs are named and grouped by it, because one bug gives a wrong answer in some runs, and only its sign in others.
+    """
+    failure = failure_of(run)
+    return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
+
+
+def fails_alike(run: Graded, repeat: Graded) -> bool:
+    """Whether the run has failed, and the repeat has the same failure."""
+    failure = failure_of(run)
+    return failure is not None and failure.is_same(failure_of(repeat))
+
+
+def cause(run: Graded) -> str:
+    """Why the run did not pass, as campaigns store it; "" for a valid run. For example:
+
+    one-vote: … has voted for … in term … but its vote is now …
+    linearizable: stale read, of get
+    """
+    record = run.record
+    if sign := first_sign(run):
+        return sign.cause
+    if "unclear-response" in record.doubts:
+        return f"unknown: {record.reason_code.replace('-', ' ')}"
+    if record.grade == "unknown" and "lost-assertions" in record.doubts:
+        return f"unknown: {legacy.first_clause(record.sentence)}"
+    return (
+        ""
+        if record.grade == "valid"
+        else f"{record.grade}: {normalize_message(legacy.without_errors(record.sentence))}"
+    )
+
+
+def cause_formerly(run: Graded) -> str:
+    """The cause that earlier versions gave to the run; "" if they gave the same.
+
+    They had less exact names for some anomalies, and also named runs after ignored invariants.
+    """
+    sign = first_sign(run)
+    earliest = min(run.record.findings, key=lambda each: each.time, default=None)
+    if sign is not None and sign.kind != "crash" and earliest is not None and earliest.is_ignored:
+        return _of_finding(earliest).cause
+    if sign is None or sign.evidence is None or not sign.evidence.formerly:
+        return ""
+    return f"{sign.finder}: {sign.evidence.formerly}{_shown_by(sign.operation)}"
+
+
+def _of_answer(verdict: Verdict, run: Graded) -> Failure:
+    """A checker without evidence may list findings, or only give a reason."""
+    evidence: Evidence | None
+    if verdict.evidence:
+        evidence = verdict.evidence[0]
+        anomaly = reason = evidence.anomaly
+        operation = next((each.f for each in evidence.operations if each.index == evidence.culprit), "")
+    else:
+        evidence = next(named_operations([verdict], run.history), None)
+        findings = verdict.details.get("findings")
+        first = findings[0] if isinstance(findings, list) and findings else None
+        anomaly = normalize_message(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
+        reason, operation = anomaly or normalize_message(legacy.first_clause(verdict.reason)), ""
+    answers = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
+    time = max(answers, default=run.record.ended_at)
+    words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
+    is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
+    name = anomaly if operation else words if is_term else verdict.checker
+    origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
+    return Failure("answer", origin, name, time, words, verdict, evidence, anomaly, operation)
+
+
+def _of_crash(crash: Crash) -> Failure:
+    sentence = legacy.released_wording(crash.sentence)
+    words = f"crash: {normalize_message(sentence, (crash.node,))}"
+    origin = crash.origin or legacy.origin_of(words, sentence)
+    name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
+    if origin.file and origin.function:
+        name += f" in {origin.function}"
+    return Failure("crash", origin, name, crash.time, words, crash)
+
+
+def _of_finding(finding: Finding) -> Failure:
+    name = finding.monitor
+    if finding.is_assertion or finding.is_check:  # Their details differ from run to run.
+        return Failure("check" if finding.is_check else "invariant", Origin(name), name, finding.time, name, finding)
+    words = normalize_message(finding.sentence, (finding.node,))
+    return Failure("invariant", Origin(name, finding.reason or words), name, finding.time, f"{name}: {words}", finding)
+
+
+def _without_gaps(text: str) -> str:
+    return " ".join(text.replace("…", "").split()).strip(": ")
+
+
+def _shown_by(operation: str) -> str:
+    return f", of {operation}" if operation else ""

@@ -1,0 +1,215 @@
+"""Everything that a report shows of one run, apart from its history."""
+
+from collections.abc import Iterable
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from splitbrain.nemesis.fault import Effect
+from splitbrain.systems.stores.exchange import Exchange
+
+from . import legacy
+from .assertions import Assertion
+from .caveat import Caveat
+from .origin import Origin
+from .run_counts import RunCounts
+from .trace_summary import TraceSummary
+
+Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
+Doubt = Literal[
+    "risky-move",
+    "control-pending",
+    "partial-workload",
+    "overloaded",
+    "unchecked",
+    "lost-assertions",
+    "unclear-response",
+]
+"""A state that qualifies the grade of a run. docs/reference/results.md describes each."""
+
+EXACT_REPLAY = "replays it exactly"
+SAME_SEED = "runs it again with the same seed"
+NO_PROMISE = "runs the same test again"
+COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Run again", NO_PROMISE: "Run again"}
+"""The values of `RunRecord.again` that need no caveat, with their labels. Runs store them, so do not reword them."""
+
+
+class Size(NamedTuple):
+    """The numbers of the operations of a run, of its faults that began, and of its servers."""
+
+    operations: int
+    faults: int
+    servers: int
+
+
+class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """An invariant that a monitor saw broken, at a node, at a time (nanoseconds).
+
+    For an assertion inside a server, `monitor` is its message. Its `location` (such as `store.py:25`) and its
+    `function` are "" if the server did not write them. For a failed `Check`, `monitor` is its name, and `sentence`
+    its output.
+    """
+
+    monitor: str
+    sentence: str
+    node: str
+    time: int
+    is_assertion: bool = False
+    location: str = ""
+    function: str = ""
+    is_check: bool = False
+    reason: str = ""
+    """The `reason` of a `Broken`, or the error of a failed test program."""
+    is_ignored: bool = False
+    """Whether `--goal` ignores this invariant. It is recorded only because it helps to explain another failure."""
+
+    @property
+    def name(self) -> str:
+        """The invariant within a sentence: `one-vote`, or `“the log has no gaps”`."""
+        return f"“{self.monitor}”" if self.is_assertion else self.monitor
+
+    @property
+    def title(self) -> str:
+        """What went wrong: `invariant one-vote broken`, or `check all_paid failed`."""
+        return f"check {self.name} failed" if self.is_check else f"invariant {self.name} broken"
+
+
+class Crash(msgspec.Struct, frozen=True, kw_only=True):
+    """Code of the system went wrong in mid-run, at a time (nanoseconds): a handler raised, a program ended by itself.
+
+    `node` is "" where it was no node's. `excuse` names the family of faults that may do that, since the fault model
+    promises nothing about it; "" if there is none, and the run is `crashed`. `traceback` has a line for each frame of
+    the system's own code, and one with the values of variables.
+    """
+
+    node: str
+    sentence: str
+    time: int
+    excuse: str = ""
+    traceback: tuple[str, ...] = ()
+    origin: Origin | None = None
+    """None in runs that releases up to 0.7 stored."""
+    server: str = ""
+    """The server that did not start again, for a crash without a `node`."""
+    summary: str = ""
+    """The sentence without its time, and with only the fatal line of the `log`."""
+    log: tuple[str, ...] = ()
+
+
+class Liveness(msgspec.Struct, frozen=True, kw_only=True):
+    """Whether operations invoked after heal were answered in time.
+
+    `promised` is False where nobody said they would be, and where the run ended before they could. `since` is when
+    the first request that was not served began (nanoseconds).
+    """
+
+    promised: bool
+    met: bool
+    sentence: str
+    since: int | None = None
+    reason: str = ""
+    """The `reason` of the origin, if a promise was not met."""
+    summary: str = ""
+    """The first unserved request. The `notes` are the other parts of the `sentence`."""
+    notes: tuple[str, ...] = ()
+
+
+class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
+    """The stored summary of a checked run. Times are nanoseconds on the run's clock; reports show `started_at` as 0.
+
+    Attributes:
+        facts: The test parameters in display order.
+        command: The command that reproduces the run.
+        again: How faithfully that command reproduces it.
+        event_log: A rolling hash of all events, or "" if the mode has none.
+        clients: The number of client threads, or 0 if unknown. Process p belongs to thread p % clients.
+        beyond: The weaker guarantees that a non-linearizable history still satisfies.
+        waited: How long faults were postponed until clients were served again.
+        story: The events that led to a violation, if known.
+        tested: What the run exercised. None for runs stored without it.
+        objection: The verdict and reason that apply even if every response is correct.
+        assertions: The assertions that the servers reported.
+        place: The crash point or race location that the failure requires, if known.
+        carried_on: In a shrunk run, the result of searching for a client-visible violation after a broken invariant.
+    """
+
+    grade: Grade
+    sentence: str
+    facts: tuple[tuple[str, str], ...]
+    command: str
+    again: str
+    healed_at: int | None
+    ended_at: int
+    effects: tuple[Effect, ...]
+    findings: tuple[Finding, ...]
+    liveness: Liveness
+    event_log: str
+    warnings: tuple[str, ...] = ()
+    started_at: int = 0
+    clients: int = 0
+    beyond: tuple[str, ...] = ()
+    crashes: tuple[Crash, ...] = ()
+    waited: int = 0
+    story: TraceSummary | None = None
+    tested: RunCounts | None = None
+    objection: tuple[Grade, str] | None = None
+    assertions: tuple[Assertion, ...] = ()
+    place: str = ""
+    carried_on: str = ""
+    unserved_majority: tuple[str, ...] = ()
+    """The servers that formed a connected majority during a partition, and served no client."""
+    cut_short: bool = False
+    """Whether the run was interrupted. If it had failed by then, that is its verdict."""
+    doubts: tuple[Doubt, ...] = ()
+    ignored: tuple[str, ...] = ()
+    """The `warnings` that explain why a failure is ignored. They are always printed."""
+    server_count: int = 0
+    """0 in runs that releases up to 0.7 stored."""
+    reason_code: str = ""
+    """Why the run tested too little, such as `no-write`. docs/reference/results.md lists the codes."""
+    responses: tuple[Exchange, ...] = ()
+    """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
+    caveats: tuple[Caveat, ...] = ()
+    """The limits of a pass. Releases up to 0.8 stored them only within `sentence`."""
+    summary: str = ""
+    """For a pass, the checkers' result without the counts, `notes` and `caveats` that follow it in `sentence`."""
+    notes: tuple[str, ...] = ()
+    invariants: tuple[str, ...] = ()
+    """The names of the invariants that were checked and never broken."""
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.cut_short and self.grade != "interrupted"
+
+    @property
+    def faults_begun(self) -> int:
+        return sum(effect.started is not None for effect in self.effects)
+
+    def absences(self, effects: Iterable[Effect]) -> list[Effect]:
+        """The effects that began after the fault phase, and no later than the first unserved request."""
+        healed, since = self.healed_at, self.liveness.since
+        if healed is None or since is None:
+            return []
+        return [each for each in effects if each.count and each.started is not None and healed < each.started <= since]
+
+    @property
+    def servers(self) -> int:
+        """The number of servers; 0 if it is unknown."""
+        return self.server_count or legacy.server_count(dict(self.facts))
+
+    @property
+    def command_label(self) -> str:
+        """The words that introduce `command`: `Reproduce`, `Run again`, or a sentence with a caveat."""
+        return COMMAND_LABELS.get(self.again, f"This {self.again}")
+
+    def before_shrinking(self) -> "RunRecord":
+        """Return a copy whose `again` says that `command` reproduces the original run, not a shrunk one."""
+        return msgspec.structs.replace(self, again=f"{self.again}, as it was before shrinking")
+
+    def size(self, operations: int) -> Size:
+        """The size of the run, given the number of operations in its history."""
+        return Size(operations, self.faults_begun, self.servers)
+
+    def __repr__(self) -> str:
+        """The grade in a line."""
+        return f"<RunRecord: {self.grade}, {self.sentence}>"

@@ -1,0 +1,109 @@
+"""`RunCounts` counts what a run has tested: writes during faults, failovers, restarts, and faults with an effect."""
+
+from collections import Counter
+from typing import Final
+
+import msgspec
+
+from ..formatting.labels import fault_name
+from ..formatting.text import pluralize
+
+MOST_NAMED_TYPES: Final = 2
+
+
+class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
+    """The counts of one run, or their sum over many runs.
+
+    "During faults" means acknowledged while a fault was active that had an effect. A permanent crash does not
+    count there, because it is active for the whole rest of the run.
+    """
+
+    __test__ = False
+
+    succeeded: int = 0
+    succeeded_during_faults: int = 0
+    writes: int | None = None
+    """Writes that were acknowledged before the heal. None if the workload has no operation that is known to write."""
+    writes_during_faults: int | None = None
+    succeeded_after_crashes: int = 0
+    writes_after_crashes: int = 0
+    """Those that were acknowledged before the heal, while permanent crashes were the only faults."""
+    failovers: int | None = None
+    """How often another server took the lead. None if the bench has seen no leader that could be replaced."""
+    leader_faults: int = 0
+    """Faults that stopped a leader, or cut it off from most of its group."""
+    restarts: int = 0
+    episodes: dict[str, int] = {}
+    """The number of faults that had an effect, by family."""
+
+    def __add__(self, other: "RunCounts") -> "RunCounts":
+        return RunCounts(
+            succeeded=self.succeeded + other.succeeded,
+            succeeded_during_faults=self.succeeded_during_faults + other.succeeded_during_faults,
+            writes=_sum(self.writes, other.writes),
+            writes_during_faults=_sum(self.writes_during_faults, other.writes_during_faults),
+            succeeded_after_crashes=self.succeeded_after_crashes + other.succeeded_after_crashes,
+            writes_after_crashes=self.writes_after_crashes + other.writes_after_crashes,
+            failovers=_sum(self.failovers, other.failovers),
+            leader_faults=self.leader_faults + other.leader_faults,
+            restarts=self.restarts + other.restarts,
+            episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
+        )
+
+    @property
+    def failover_missed(self) -> bool:
+        """Whether faults took a leader away, and yet no other server ever led."""
+        return self.failovers == 0 and self.leader_faults > 0
+
+    @property
+    def phrase(self) -> str:
+        """The counts for a headline, such as `212 writes during faults, 3 failovers, 4 restarts`."""
+        during = ", ".join(filter(None, (self._during_faults, self._after_crashes)))
+        failovers = (
+            pluralize(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
+        )
+        return ", ".join(
+            filter(None, (during, failovers, pluralize(self.restarts, "restart") if self.restarts else ""))
+        )
+
+    @property
+    def faults(self) -> int:
+        """The number of faults that had an effect."""
+        return sum(self.episodes.values())
+
+    @property
+    def summary(self) -> str:
+        """The line below a passing verdict, such as `543 faults of 13 types; 2 failovers; 7 writes during faults`."""
+        failovers = "" if self.failovers is None else pluralize(self.failovers, "failover")
+        if not self.episodes:
+            return f"no faults; {failovers}" if self.failovers else "no faults"
+        faults = pluralize(self.faults, "fault")
+        if len(self.episodes) > MOST_NAMED_TYPES:
+            faults += f" of {len(self.episodes)} types"
+        else:
+            faults += f" ({', '.join(map(fault_name, self.episodes))})"
+        during = self._during_faults if self.succeeded_during_faults else self._after_crashes or self._during_faults
+        return "; ".join(filter(None, (faults, failovers, during)))
+
+    @property
+    def families(self) -> str:
+        """The episodes, the most frequent family first, such as `3 kill, 1 partition`."""
+        return ", ".join(f"{count:,} {fault_name(family)}" for family, count in Counter(self.episodes).most_common())
+
+    @property
+    def _during_faults(self) -> str:
+        if not self.episodes:
+            return "no faults"
+        if self.writes_during_faults is None:
+            return f"{pluralize(self.succeeded_during_faults, 'successful operation')} during faults"
+        return f"{pluralize(self.writes_during_faults, 'write')} during faults"
+
+    @property
+    def _after_crashes(self) -> str:
+        count = self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes
+        noun = "successful operation" if self.writes is None else "write"
+        return f"{pluralize(count, noun)} with a server permanently down" if count else ""
+
+
+def _sum(one: int | None, other: int | None) -> int | None:
+    return None if one is None and other is None else (one or 0) + (other or 0)

@@ -1,0 +1,138 @@
+"""The `story` in `results.json`: a summary of the trace, from which the terminal, JUnit and JSON are printed."""
+
+from typing import Final
+
+import msgspec
+
+from ..events.rows import Cells, Row
+
+Scalar = bool | int | float | str | None
+
+MOST_ROWS: Final = 14
+"""The number of key events that the terminal shows without `-v`."""
+
+
+class KeyEventRow(msgspec.Struct, frozen=True, kw_only=True):
+    """The row of one key event, at a time (nanoseconds) and a node. Releases up to 0.7 stored only a sentence.
+
+    `position` is the event's id in the trace, and `faults` has the unit of its fault. `repeats` is the index of an
+    operation that takes effect again here.
+    """
+
+    time: int
+    node: str
+    text: str
+    faults: tuple[int, ...] = ()
+    operation: int | None = None
+    position: int | None = None
+    repeats: int | None = None
+    row: Row | None = None
+    rank: int = 0
+    is_failure: bool = False
+
+    @property
+    def as_row(self) -> Row:
+        return self.row or Row(self.node, self.text, "", "")
+
+
+class TableRow(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A row of the terminal's table. `kind` is that of its event. Only `-v` shows a row that `is_minor`."""
+
+    time: int
+    cells: Cells
+    kind: str = ""
+    is_failure: bool = False
+    is_minor: bool = False
+
+
+class StalledNode(msgspec.Struct, frozen=True):
+    """A node at a liveness failure, with facts such as `leader`, `synced=false` and `timers: tick`."""
+
+    name: str
+    facts: tuple[str, ...]
+
+
+class StateChange(msgspec.Struct, frozen=True):
+    """A change of one variable of a node. If elements were `added` to a collection, `after` has only these."""
+
+    place: str
+    before: Scalar
+    after: Scalar
+    added: bool = False
+    on_disk: bool = False
+
+
+class Event(msgspec.Struct, frozen=True, kw_only=True):
+    """One observed event at a node; docs/reference/results.md describes the fields."""
+
+    time: int
+    node: str
+    kind: str
+    text: str
+    position: int
+    role: str = ""
+    sender: str = ""
+    message: str = ""
+    fields: dict[str, Scalar] = {}
+    changed: tuple[StateChange, ...] = ()
+    sent: tuple[tuple[str, str], ...] = ()
+    handler: str = ""
+    code: str = ""
+
+
+class ValueFlow(msgspec.Struct, frozen=True):
+    """The way of a value through transfers and files, with a line for each server."""
+
+    heading: str
+    lines: tuple[str, ...]
+
+
+class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
+    """The best key events of a failure in order, and the labelled `conclusions`. `note` has these as one text.
+
+    `lost` is the time of the point of no return, and `needs` has the units of the required faults. `events` are key
+    events in detail, and `look_at` has the positions of those to read first. The first of them that is not in `raised`
+    has produced the failure; only releases up to 0.7 fill `raised`. `states` are the variables of the servers at the
+    end of a stall.
+    """
+
+    sentences: tuple[KeyEventRow, ...]
+    note: str = ""
+    conclusions: tuple[tuple[str, str], ...] = ()
+    lost: int | None = None
+    events: tuple[Event, ...] = ()
+    look_at: tuple[int, ...] = ()
+    needs: tuple[int, ...] = ()
+    states: tuple[str, ...] = ()
+    trails: tuple[ValueFlow, ...] = ()
+    raised: tuple[int, ...] = ()
+    needs_no_fault: bool = False
+    table: tuple[TableRow, ...] = ()
+    stalled_nodes: tuple[StalledNode, ...] = ()
+
+    @property
+    def rows(self) -> list[TableRow]:
+        """The rows of the table. Releases up to 0.8 stored only `sentences`."""
+        if self.table:
+            return list(self.table)
+        best_first = sorted(self.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
+        return [_stored_row(step, is_minor=step in best_first[MOST_ROWS:]) for step in self.sentences]
+
+    @property
+    def main_rows(self) -> list[TableRow]:
+        return [row for row in self.rows if not row.is_minor]
+
+    @property
+    def turning(self) -> int:
+        """The number of the sentence after which the run was lost, counted from 1; 0 if that is not known."""
+        if self.lost is None:
+            return 0
+        time = min((each.time for each in self.sentences if each.time >= self.lost), default=self.lost)
+        number = sum(each.time <= time for each in self.sentences)
+        return number if 1 < number < len(self.sentences) else 0  # The first and the last step turn nothing.
+
+
+def _stored_row(step: KeyEventRow, *, is_minor: bool) -> TableRow:
+    place, label, detail, effect = step.as_row
+    cells = Cells(place, label, note=detail, effects=(effect,) if effect else ())
+    return TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor)

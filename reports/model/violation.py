@@ -1,0 +1,212 @@
+"""The first violation of a run, as one sentence and as data."""
+
+from collections.abc import Sequence, Sized
+from dataclasses import replace
+from typing import Final, cast
+
+import msgspec
+
+from splitbrain.checkers.anomaly_names import anomaly_name
+from splitbrain.checkers.verdict import Evidence, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
+from ..counterexample.cas_chains import skipped_write
+from ..counterexample.explain import explanations
+from ..formatting.clients import client_names
+from ..formatting.implied_values import left, observed_value
+from ..formatting.text import (
+    OK,
+    either,
+    format_key,
+    format_response,
+    format_value,
+    keyed_request,
+    pluralize,
+    sanitize_text,
+    truncate_text,
+)
+from . import legacy
+from .failure import Failure, Graded, failure_of, first_sign
+from .record import Crash, Finding, RunRecord
+
+HANDOUT: Final = "handout"
+"""The name of the invariant under which a run records a demand of a lab case that was not met."""
+
+_STORED_RESPONSES: Final = {
+    OK: "done",
+    "failed": "refused",
+    "no response": "no answer",
+    "mismatch": "found another value",
+}
+"""The released values of the JSON field `answered`, for the responses that are displayed differently."""
+
+
+class Violation(msgspec.Struct, frozen=True, kw_only=True):
+    """One thing that was wrong; docs/reference/results.md describes the fields."""
+
+    kind: str
+    found_by: str
+    sentence: str
+    key: str | None = None
+    node: str | None = None
+    operation: int | None = None
+    contradicts: int | None = None
+    answered: str | None = None
+    allowed: tuple[str, ...] = ()
+    evidence: tuple[str, ...] = ()
+    crux: tuple[int, ...] = ()
+    name: str = ""
+    """The name of the run's failure in all outputs. A crash or an invariant behind a wrong response provides it."""
+    summary: str = ""
+    """The stored `title`. Releases up to 0.8 stored none."""
+    log: tuple[str, ...] = ()
+    """The last lines that a crashed server logged, if there are several."""
+
+    @property
+    def title(self) -> str:
+        """The sentence for a reader who has seen nothing else: without times, and a cycle is called one."""
+        return self.summary or legacy.violation_title(self.sentence)
+
+    @property
+    def label(self) -> str:
+        """The failure in a few words, such as `stale read on x` or `invariant one-vote broken`."""
+        if self.found_by == HANDOUT:
+            return self.heading
+        if self.kind == "checker":
+            return f"the “{self.found_by}” checker found a violation"
+        ending = {"liveness": " violation", "invariant": " broken", "check": " failed"}.get(self.kind, "")
+        return self.heading + ending + ("" if self.key is None else f" on {self.key}")
+
+    @property
+    def mismatch(self) -> str:
+        """For example `expected 1, got null`. It is "" for a conditional write, whose result says little by itself."""
+        has_values = set(self.allowed) - {"true", "false"}
+        return f"expected {either(self.allowed)}, got {self.response}" if has_values else ""
+
+    @property
+    def expected(self) -> str:
+        """A line with the allowed responses; "" if they are unknown."""
+        return f"Expected: {either(self.allowed)}" if self.mismatch else ""
+
+    @property
+    def response(self) -> str | None:
+        """`answered` for display."""
+        return next((text for text, stored in _STORED_RESPONSES.items() if stored == self.answered), self.answered)
+
+    @property
+    def heading(self) -> str:
+        """The kind, with the name of the invariant or checker where the kind alone says little."""
+        if self.found_by == HANDOUT:
+            return "failed lab case"
+        if self.kind not in ("invariant", "check", "checker"):
+            return anomaly_name(self.kind)
+        is_phrase = " " in self.found_by  # as the message of an assertion is
+        return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
+
+
+def violation_of(run: Graded) -> Violation | None:
+    """The failure of the run in words; None unless the run is invalid or crashed."""
+    failure, sign = failure_of(run), first_sign(run)
+    if failure is None or sign is None:
+        return None
+    return msgspec.structs.replace(_described(failure, run), name=sign.name)
+
+
+def _described(failure: Failure, run: Graded) -> Violation:
+    match failure.source:
+        case Verdict() as verdict if verdict.evidence:
+            return _proven(verdict, run)
+        case Verdict() as verdict:
+            return _named(verdict, failure.evidence, run.history)
+        case Crash() as crash:
+            return _of_crash(crash)
+        case Finding(node=node, sentence=sentence):
+            return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, summary=sentence, node=node)
+    liveness = run.record.liveness
+    sentence = f"the system did not {_unkept_promise(run.record)}: {sanitize_text(liveness.sentence)}"
+    summary = (
+        f"the system did not {_unkept_promise(run.record)}: {sanitize_text(liveness.summary or liveness.sentence)}"
+    )
+    return Violation(kind="liveness", found_by="liveness", sentence=sentence, summary=summary)
+
+
+def _of_crash(crash: Crash) -> Violation:
+    return Violation(
+        kind="crash",
+        found_by="crash",
+        sentence=crash.sentence,
+        summary=crash.summary,
+        node=crash.node or None,
+        evidence=crash.traceback,
+        log=crash.log if len(crash.log) > 1 else (),
+    )
+
+
+def _proven(verdict: Verdict, run: Graded) -> Violation:
+    evidence = verdict.evidence[0]
+    (words,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
+    sentence, *lines = words.lines()
+    violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+    rows = enumerate(words.rows, len(lines) - bool(words.faults) - len(words.rows))
+    crux = tuple(place for place, row in rows if row.index in (violation.operation, violation.contradicts))
+    return msgspec.structs.replace(violation, crux=crux, summary=words.title or sentence)
+
+
+def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
+    """The finding of a checker that gives no evidence, with the operations that it has `named`."""
+    if named is None:
+        return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason, summary=verdict.reason)
+    wrong = next(each for each in named.operations if each.index == named.culprit)
+    client = client_names(history.operations, history.labels)[wrong.process]
+    asked = f"{client}'s {truncate_text(keyed_request(wrong), 30)} returned {_answer(wrong)}"
+    finding = verdict.details.get("first_finding") or verdict.reason
+    return _wrong_answer(verdict, named, "checker", f"{asked} ({finding})")
+
+
+def _unkept_promise(record: RunRecord) -> str:
+    """The promise of liveness that the system broke, as a verb phrase."""
+    since = record.liveness.since or 0
+    if any(each.stopped is None or each.stopped > since for each in record.absences(record.effects)):
+        return "stay available during an outage that it must tolerate"
+    return "recover after the faults had ended" if record.faults_begun else "serve its clients, even without faults"
+
+
+def _answer(operation: Operation) -> str:
+    """The answer, or the length of a list that is too long to show."""
+    said = format_response(operation, 200)
+    is_long = len(said) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
+    return (
+        f"a list of {pluralize(len(cast(Sized, operation.output)), 'element')}" if is_long else truncate_text(said, 40)
+    )
+
+
+def _value_after(operation: Operation) -> str | None:
+    """The value that the operation wrote or read, in the notation of `Evidence.answers`."""
+    known = left(operation) or observed_value(operation)
+    return None if known is None else format_value(known.value)
+
+
+def _wrong_answer(
+    verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
+) -> Violation:
+    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
+    unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
+    others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
+    earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
+    earlier = [each for each in earlier if _value_after(each) in evidence.answers] or earlier
+    if culprit is not None and (chain := skipped_write(culprit, others, evidence.operations)):
+        earlier = [chain[1]]
+    response = None if culprit is None else format_response(culprit, 200, has_result=bool(evidence.answers))
+    return Violation(
+        kind=kind,
+        found_by=verdict.checker,
+        sentence=sentence,
+        summary=sentence,
+        key=None if evidence.key is None else format_key(evidence.key),
+        operation=evidence.culprit,
+        contradicts=max(earlier, key=lambda each: each.return_ or 0).index if earlier else None,
+        answered=response and _STORED_RESPONSES.get(response, response),
+        allowed=evidence.answers,
+        evidence=tuple(lines),
+    )

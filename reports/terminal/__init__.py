@@ -1,0 +1,1 @@
+"""Brief, verbose and plain text output."""

@@ -1,0 +1,173 @@
+"""Lays out the key events of a stored run as a table of text. Every width has the same rows and effects."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import zip_longest
+from textwrap import wrap
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND
+
+from ..events.rows import Cells
+from ..formatting.text import printable, truncate_text
+from ..model.trace_summary import TableRow, TraceSummary
+from .verbose import Line
+
+WIDTH: Final = 120
+"""The width of a table that is not printed to a terminal."""
+
+WIDTH_FOR_CODE: Final = 110
+NARROWEST_COLUMN: Final = 20
+LONGEST_PAYLOAD: Final = 160
+_GAP: Final = "  "
+
+
+@dataclass(frozen=True)
+class Columns:
+    """The time that is shown as 0, and the width of each column. A column with the width 0 is absent."""
+
+    origin: int
+    time: int
+    place: int
+    event: int
+    effect: int = 0
+    code: int = 0
+
+    @classmethod
+    def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> "Columns":
+        """Return the layout that needs the fewest lines and omits the fewest fields."""
+        time = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
+        place = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
+        code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
+        code = min(code, width // 3)
+        room = max(NARROWEST_COLUMN, width - time - place - 3 * len(_GAP) - (code and code + len(_GAP)))
+        columns = cls(origin, time, place, room, code=code)
+        with_effects = [row.cells for row in rows if row.cells.effects]
+        shared = room - len(_GAP)
+        if code and not with_effects:  # Keep the code next to its event.
+            longest = max(len(row.cells.as_row.text) for row in rows)
+            return replace(columns, event=min(room, max(longest, NARROWEST_COLUMN)))
+        if not with_effects or shared < 2 * NARROWEST_COLUMN:
+            return columns
+        event_widths = range(NARROWEST_COLUMN, shared - NARROWEST_COLUMN + 1)
+        layouts = (replace(columns, event=event, effect=shared - event) for event in event_widths)
+        return min(layouts, key=lambda layout: sum(map(layout._cost, with_effects)))
+
+    @property
+    def header(self) -> Line:
+        body = self._side_by_side("event", "effect") if self.effect else "event"
+        return Line(self._line(" ", "ms", "node", body, "code"), "dim")
+
+    def lines(self, row: TableRow) -> list[Line]:
+        if self.code and not (row.cells.code or row.cells.effects):
+            return replace(self, event=self._body_width + len(_GAP) + self.code, effect=0, code=0).lines(row)
+        code = _wrapped(row.cells.code, self.code) if self.code else []
+        first, *rest = zip_longest(self._body(row.cells), code, fillvalue="")
+        marker = ">" if row.is_failure else " "
+        texts = [self._line(marker, milliseconds(row.time - self.origin), printable(row.cells.place), *first)]
+        texts += (self._line(" ", "", "", *continuation) for continuation in rest)
+        return [Line(text, "bad" if row.is_failure else "plain") for text in texts]
+
+    @property
+    def _body_width(self) -> int:
+        return self.event + len(_GAP) + self.effect if self.effect else self.event
+
+    def _body(self, cells: Cells) -> list[str]:
+        """Return the event and effect columns. An event without effects spans both."""
+        if not cells.effects:
+            return _event_lines(cells, self._body_width, 1)
+        if not self.effect:
+            effects = _packed(cells.effects, self.event - len("⇒ "), "; ")
+            return [*_event_lines(cells, self.event, 1), *(f"⇒ {effect}" for effect in effects)]
+        effects = _packed(cells.effects, self.effect, "; ")
+        event = _event_lines(cells, self.event, len(effects))
+        return [self._side_by_side(*pair) for pair in zip_longest(event, effects, fillvalue="")]
+
+    def _cost(self, cells: Cells) -> int:
+        """Weigh the lines of a row, its omitted fields, and its parts that are spread over several lines."""
+        lines = self._body(cells)
+
+        def count_missing(parts: Sequence[str]) -> int:
+            return sum(all(part not in line for line in lines) for part in parts)
+
+        return (
+            2 * len(lines)
+            + count_missing(cells.fields)
+            + 2 * count_missing((cells.label, cells.payload, *cells.effects))
+        )
+
+    def _side_by_side(self, event: str, effect: str) -> str:
+        return f"{event:{self.event}}{_GAP}{effect}"
+
+    def _line(self, marker: str, time: str, place: str, body: str, code: str) -> str:
+        cells = [time.rjust(self.time), place.ljust(self.place), body.ljust(self._body_width)]
+        return f"{marker} {_GAP.join([*cells, code] if self.code else cells)}".rstrip()
+
+
+def milliseconds(nanoseconds: int) -> str:
+    return f"{nanoseconds / MILLISECOND:.1f}"
+
+
+def table_lines(rows: Sequence[TableRow], origin: int, width: int = WIDTH) -> Iterator[Line]:
+    """Yield a header and the rows, or nothing if there are no rows."""
+    if rows:
+        columns = Columns.fitting(rows, origin, width)
+        yield columns.header
+        for row in rows:
+            yield from columns.lines(row)
+
+
+def state_lines(story: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
+    """Yield the state of the involved nodes at a liveness failure."""
+    if not story.stalled_nodes:
+        return
+    yield Line("State at the end:", "dim")
+    name_width = max(len(node.name) for node in story.stalled_nodes)
+    room = max(NARROWEST_COLUMN, width - name_width - 2 * len(_GAP))
+    for node in story.stalled_nodes:
+        for name, text in zip_longest([node.name], _packed(node.facts, room, "; "), fillvalue=""):
+            yield Line(f"{_GAP}{name:{name_width}}{_GAP}{text}")
+
+
+def conclusion_lines(story: TraceSummary) -> list[Line]:
+    """The labelled conclusions. Releases up to 0.7 stored only a note."""
+    texts = [f"{label}: {value}" for label, value in story.conclusions] or [story.note]
+    return [Line(truncate_text(text, 1_000)) for text in texts if text]
+
+
+def story_text(story: TraceSummary, origin: int, width: int = WIDTH) -> list[str]:
+    """The table and the conclusions as plain text."""
+    lines = (*table_lines(story.main_rows, origin, width), *state_lines(story, width), *conclusion_lines(story))
+    return [line.text for line in lines]
+
+
+def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
+    """Return an event with the fields that fit into `height` lines."""
+    start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, LONGEST_PAYLOAD))))
+    shown = [start, *cells.fields[: cells.required_fields]]
+    height = max(height, len(_packed([*shown, cells.note], width, " ")))
+    for field in cells.fields[cells.required_fields :]:
+        if len(field) <= width and len(_packed([*shown, field, cells.note], width, " ")) <= height:
+            shown.append(field)
+    return _packed([*shown, cells.note], width, " ") or [""]
+
+
+def _packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
+    """Fill lines with whole parts. Only a part that is wider than a line is wrapped.
+
+    >>> _packed(["x = 1", "syncs", "sends Reply"], 15, "; ")
+    ['x = 1; syncs', 'sends Reply']
+    """
+    lines: list[str] = []
+    for part in map(printable, filter(None, parts)):
+        is_after_wrapped_effect = separator != " " and bool(lines) and lines[-1].startswith(_GAP)
+        if lines and not is_after_wrapped_effect and len(lines[-1] + separator + part) <= width:
+            lines[-1] += separator + part
+        else:
+            lines += _wrapped(part, width)
+    return lines
+
+
+def _wrapped(text: str, width: int) -> list[str]:
+    text = printable(text)
+    return [text] if len(text) <= width else wrap(text, width, subsequent_indent=_GAP, break_on_hyphens=False)

@@ -1,0 +1,27 @@
+"""A run as plain text, for `RunResult.explain` and the message of `verify`."""
+
+from collections.abc import Iterator, Sequence
+
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.nemesis.effects import sentence
+
+from ..counterexample.explain import explain
+from ..counterexample.responses import response_lines
+from ..formatting.text import printable
+from ..model.record import RunRecord
+from .event_table import story_text
+from .verbose import headline
+
+
+def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> Iterator[str]:
+    """The verdict, and for a failure the operations that show it and its key events."""
+    yield printable(headline(record).text)
+    yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
+    for verdict in verdicts:
+        yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
+    yield from (f"  {printable(line)}" for line in response_lines(record.responses))
+    if record.story is not None and record.story.sentences:
+        yield from ("", "Key events:", *story_text(record.story, record.started_at))
+    elif record.grade != "valid":
+        yield from (f"  {printable(sentence(effect))}" for effect in record.effects if effect.count)

@@ -1,0 +1,290 @@
+"""Builds the lines that the terminal shows of one run, each with a tone."""
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Final, Literal
+
+from msgspec import Struct
+
+from splitbrain.checkers.anomaly_names import anomaly_name
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.nemesis.display import format_fault_detail
+
+from ..formatting.labels import fault_name, shown_facts, verdict_label, verdict_name
+from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
+from ..formatting.times import TimeFormat
+
+if TYPE_CHECKING:
+    from rich.text import Text
+
+    from ..model.checked_run import CheckedRun
+    from ..model.record import RunRecord, Size
+    from ..model.violation import Violation
+
+Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
+
+TONES: Final[dict[str, Tone]] = {"valid": "good", "invalid": "bad", "crashed": "bad"}
+"""The tone of a grade; all others are `unsure`."""
+
+STYLES: Final[dict[Tone, str]] = {
+    "plain": "",
+    "dim": "dim",
+    "good": "bold green",
+    "bad": "bold red",
+    "unsure": "bold yellow",
+    "strong": "bold",
+    "command": "cyan",
+}
+
+MOST_EVIDENCE: Final = 5
+"""How many pieces of evidence are spelt out in the terminal; the page has them all."""
+
+MOST_FAULTS: Final = 20
+"""How many faults are listed in the terminal; the page has them all."""
+
+
+class Line(Struct, frozen=True):
+    """One line of text and how it should look. `verdict` marks the line that sums up a command."""
+
+    text: str
+    tone: Tone = "plain"
+    verdict: bool = False
+
+
+def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
+    """The run in words: the verdict, and all that there is to say of it."""
+    return (headline(record), *details(record, history, verdicts))
+
+
+def headline(record: "RunRecord") -> Line:
+    """The grade, and why."""
+    return Line(f"{verdict_label(record.grade)}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
+
+
+def details(
+    record: "RunRecord",
+    history: History,
+    verdicts: Sequence[Verdict],
+    smallest: "CheckedRun | None" = None,
+    width: int = 120,
+) -> tuple[Line, ...]:
+    """The run in words, after its grade. If it was shrunk, the story is that of the `smallest` run."""
+    return (
+        *_facts(record),
+        *_evidence(record, history, verdicts),
+        *_beyond(record),
+        *_verdicts(record, verdicts),
+        *finding_lines(record),
+        *_liveness(record),
+        *place_lines(record if smallest is None else smallest.record),
+        *_operations(history),
+        *_faults(record, history),
+        *(Line(f"warning: {sanitize_text(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
+        *(story_lines(record, width) if smallest is None else _smallest(smallest, record.size(len(history)), width)),
+        *_again(record, is_original=smallest is not None),
+    )
+
+
+def place_lines(record: "RunRecord") -> Iterator[Line]:
+    """What repeats have shown: the place of the failure, and whether an invariant leads to a wrong answer."""
+    if record.place:
+        from ..metrics.crash_points import place_label
+
+        label = place_label(record.effects)
+        if record.story is None or label not in dict(record.story.conclusions):
+            yield Line(f"{label}: {sanitize_text(record.place, 1_000)}", "strong")
+    if record.carried_on:
+        yield Line(record.carried_on, "dim")
+
+
+def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
+    """Introduces the smallest run."""
+    from ..model.checked_run import shrinkage
+
+    yield Line("")
+    yield Line(shrinkage(small, recorded), "strong")
+
+
+def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
+    """The violation, its evidence, and the answers that would have been right."""
+    yield Line(
+        f"{violation.heading}: {sanitize_text(violation.title if violation.log else violation.sentence, 1_000)}", "bad"
+    )
+    yield from evidence_lines(violation, labelled=labelled)
+
+
+def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
+    """The operations that prove a violation, or the log and the traceback of a crash."""
+    yield from (Line(f"    {sanitize_text(text, 1_000)}") for text in violation.log)
+    if labelled and violation.evidence and violation.operation is not None:
+        yield Line("  Counterexample (only the operations that prove the violation):", "dim")
+    yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
+
+
+def finding_lines(record: "RunRecord") -> Iterator[Line]:
+    """The invariants that were broken."""
+    clock = TimeFormat(record.started_at)
+    for finding in record.findings:
+        where = clock.at(finding.time) if finding.is_check else f"{finding.node}, {clock.at(finding.time)}"
+        yield Line(f"{finding.title} ({where}): {sanitize_text(finding.sentence, 1_000)}", "bad")
+
+
+def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
+    """The table of key events, and the conclusions."""
+    if record.story is not None:
+        from .event_table import conclusion_lines, state_lines, table_lines
+
+        yield from (Line(""), Line("Key events:", "strong"))
+        yield from table_lines(record.story.rows, record.started_at, width)
+        yield from state_lines(record.story, width)
+        yield from conclusion_lines(record.story)
+        yield from raw_response_lines(record)
+
+
+def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
+    """The requests and responses of a declared store for the operations of the counterexample."""
+    if record.responses:
+        from ..counterexample.responses import response_lines
+
+        yield from map(Line, response_lines(record.responses))
+
+
+def event_lines(record: "RunRecord") -> Iterator[Line]:
+    """The events in `results.json`, for a run without a stored trace. Releases up to 0.7 stored none."""
+    story, clock = record.story, TimeFormat(record.started_at, 4)
+    if story is None or not story.events:
+        return
+    yield Line("")
+    has_code = any(event.code for event in story.events)
+    below = ", each with the lines that it executed" if has_code else ""
+    yield Line(f"Relevant events{below}:", "strong")
+    first: dict[str, int] = {}
+    for event in story.events:
+        when = clock.at(event.time)
+        yield Line(f"  {when}  {event.text}")
+        if event.code:
+            earlier = first.setdefault(event.code, event.time)
+            code = event.code if earlier == event.time or len(event.code) < 30 else f"same as at {clock.at(earlier)}"
+            yield Line(f"  {'':{len(when)}}    {code}", "dim")
+    if story.states:
+        yield from (Line(""), Line("Final server state:", "strong"))
+        yield from (Line(f"  {text}") for text in story.states)
+
+
+def trail_lines(record: "RunRecord") -> Iterator[Line]:
+    """Where the values of the counterexample were seen in the transfers and files of external programs."""
+    for trail in record.story.trails if record.story else ():
+        yield from (Line(""), Line(f"{trail.heading} (a byte search can miss or misidentify a value):", "strong"))
+        yield from (Line(f"  {text}") for text in trail.lines)
+
+
+def paint(lines: Sequence[Line]) -> "Text":
+    """The lines as one piece of text for a rich console."""
+    from rich.text import Text
+
+    return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)
+
+
+def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
+    """The rows as columns: the first `left` flush left, the others flush right."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        cells = (
+            cell.ljust(width) if position < left else cell.rjust(width)
+            for position, (cell, width) in enumerate(zip(row, widths, strict=True))
+        )
+        yield "  ".join(cells).rstrip()
+
+
+def _facts(record: "RunRecord") -> Iterator[Line]:
+    width = max((len(name) for name, _ in record.facts), default=0)
+    yield from (Line(f"  {name.ljust(width)}  {sanitize_text(value)}") for name, value in shown_facts(record.facts))
+
+
+def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
+    from ..counterexample.explain import explanations
+
+    found = [each for verdict in verdicts for each in explanations(verdict, history, record.started_at)]
+    for explanation in found[:MOST_EVIDENCE]:
+        yield Line("")
+        first, *rest = explanation.lines()
+        yield Line(f"{anomaly_name(explanation.anomaly)}: {first}", "bad")
+        yield from map(_evidence_line, rest)
+    if len(found) > MOST_EVIDENCE:
+        yield Line(
+            f"  … and counterexamples for {pluralize(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim"
+        )
+
+
+def _evidence_line(text: str) -> Line:
+    return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")
+
+
+def _smallest(run: "CheckedRun", recorded: "Size", width: int) -> Iterator[Line]:
+    yield from shrunk_lines(run.size, recorded)
+    if run.violation is not None:
+        yield from violation_lines(run.violation)
+    yield from story_lines(run.record, width)
+
+
+def _beyond(record: "RunRecord") -> Iterator[Line]:
+    if record.beyond:
+        yield Line("")
+        yield from (Line(sanitize_text(text)) for text in record.beyond)
+
+
+def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line]:
+    tones: dict[Validity, Tone] = {Validity.VALID: "good", Validity.INVALID: "bad", Validity.UNKNOWN: "unsure"}
+    nothing = record.tested is not None and not record.tested.succeeded
+    yield Line("")
+    for verdict in verdicts:
+        said = "nothing to check" if nothing and verdict.validity is Validity.VALID else verdict.reason
+        yield Line(f"{verdict.checker}: {verdict_name(verdict.validity)}. {said}", tones[verdict.validity])
+
+
+def _liveness(record: "RunRecord") -> Iterator[Line]:
+    if record.liveness.sentence:
+        tone: Tone = "plain" if record.liveness.met or not record.liveness.promised else "bad"
+        yield Line(f"liveness: {sanitize_text(record.liveness.sentence)}", tone)
+
+
+def _operations(history: History) -> Iterator[Line]:
+    from ..metrics.latency import counts
+
+    rows = [("operations", "", "count", "median", "p99", "max")]
+    for row in counts(history.operations):
+        times = (duration(row.median), duration(row.p99), duration(row.longest))
+        rows.append((sanitize_text(row.f), row.outcome, f"{row.count:,}", *times))
+    yield Line("")
+    for position, text in enumerate(aligned(rows, left=2)):
+        yield Line(f"  {text}", "dim" if position == 0 else "plain")
+
+
+def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
+    if not record.effects:
+        return
+    from ..metrics.fault_phase import under_faults
+
+    clock = TimeFormat(record.started_at)
+    rows = [("faults", "targets", "active", "effect")]
+    for effect in record.effects[:MOST_FAULTS]:
+        what = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
+        on = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
+        rows.append(
+            (f"{fault_name(effect.family)} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what)
+        )
+    yield Line("")
+    for position, text in enumerate(aligned(rows, left=4)):
+        yield Line(f"  {text}", "dim" if position == 0 else "plain")
+    if len(record.effects) > MOST_FAULTS:
+        yield Line(f"  … and {pluralize(len(record.effects) - MOST_FAULTS, 'more fault')} in the report", "dim")
+    if record.tested is not None and record.tested.episodes:
+        yield Line(f"faults with an effect: {record.tested.families}")
+    yield from (Line(text) for text in under_faults(record, history))
+
+
+def _again(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
+    if record.command:
+        yield Line("")
+        yield Line(f"{record.command_label}{' (original run)' if is_original else ''}:", "dim")
+        yield Line(f"  {record.command}", "command")

@@ -1,0 +1,155 @@
+"""Where the value of a missed write was when it was acknowledged, and when it was missed.
+
+A search for bytes can miss a value. So "nobody had it" needs more than a search in vain: either no bytes at all had
+moved, or the value was found in its usual form elsewhere.
+"""
+
+from collections.abc import Iterator, Sequence, Set
+from dataclasses import dataclass
+from functools import cached_property
+
+from splitbrain.histories.operation import Operation
+
+from ..formatting.operation_values import written
+from ..formatting.text import format_value, sanitize_text
+from .observations import FileCall, Traffic
+from .payloads import is_text
+from .transfer import Transfer
+from .value_flow import Way
+
+
+@dataclass(frozen=True)
+class Whereabouts:
+    """The `server`, one of `servers`, sent its acknowledgement of the `write` at the time `acknowledged`."""
+
+    traffic: Traffic
+    way: Way
+    write: Operation
+    server: str
+    servers: Sequence[str]
+    acknowledged: int
+
+    @property
+    def value(self) -> str:
+        return format_value(written(self.write), 40)
+
+    @property
+    def was_in_no_synced_file(self) -> bool:
+        return all(self.has_synced_nothing(each, self.acknowledged) for each in self.servers)
+
+    @property
+    def was_copied(self) -> bool:
+        """Whether another server had it in a file when it was acknowledged."""
+        return any(self.files(each, self.acknowledged) for each in self._reached(self.acknowledged))
+
+    @cached_property
+    def copies(self) -> list[Transfer]:
+        """For each other server, the first transfer with the value from a server that arrived, or else the first."""
+        passed = [each for each in self.way.sent if each.src in self.servers and each.dst != self.server]
+        passed.sort(key=lambda each: (each in self._lost, each.sent if each in self._lost else each.arrived))
+        return sorted({each.dst: each for each in reversed(passed)}.values(), key=lambda each: each.dst)
+
+    def at_acknowledgement(self, kills: Set[str]) -> list[str]:
+        """Such as `received by n2` and `synced by no server`. `kills` are the families of the later kills."""
+        return [*self._on_other_servers(), *self._on_disk(kills)]
+
+    def has_not_reached(self, server: str, time: int) -> bool:
+        """Whether the value was seen on its way to other servers, but had not reached this one by that time."""
+        return bool(self.copies) and server in self.servers and server not in (self.server, *self._reached(time))
+
+    def files(self, server: str, time: int) -> dict[str, FileCall]:
+        """The files to which a server had written the value by a time, by their names then, each with the write."""
+        writes, found = {*self._writes(server)}, dict[str, FileCall]()
+        for call in self.calls(server, time):
+            if call in writes:
+                found.setdefault(call.path, call)
+            elif call.call == "rename" and call.path in found:
+                found.setdefault(call.new_path, found.pop(call.path))
+        return found
+
+    def calls(self, server: str, time: int) -> list[FileCall]:
+        """A server's calls on files from the request to a time."""
+        own = (each for each in self.traffic.file_calls if each.server == server and not each.is_stopped)
+        return [each for each in own if self._received <= each.time <= time]
+
+    def has_synced(self, server: str, time: int) -> bool:
+        """Whether the server had written the value to a file and then synced that file, by a time."""
+        writes, paths = {*self._writes(server)}, set[str]()
+        for call in self.calls(server, time):
+            if call in writes or (call.call == "rename" and call.path in paths):
+                paths |= {call.new_path or call.path, ""}  # "" stands for all files
+            elif call.path in paths and _is_synced_by(call, time):
+                return True
+        return False
+
+    def has_synced_nothing(self, server: str, time: int) -> bool:
+        """Whether no sync of the server lies between the request and a time."""
+        return not any(_is_synced_by(call, time) for call in self.calls(server, time))
+
+    def _on_other_servers(self) -> Iterator[str]:
+        if reached := self._reached(self.acknowledged):
+            is_ignored = bool(self.files(self.server, self.acknowledged)) and not self.was_copied
+            yield f"received by {', '.join(reached)}"
+            if is_ignored:
+                yield f"found only in a file of {self.server}"
+        elif self._is_alone:
+            is_asked = any(each.dst != self.server for each in self._requests)
+            yield f"replicated by {self.server} to no server" if is_asked else "received by no other server"
+
+    def _on_disk(self, kills: Set[str]) -> Iterator[str]:
+        """A plain kill keeps what was written without a sync, so a missing sync does not explain it."""
+        time, synced = self.acknowledged, self._synced_at(self.acknowledged)
+        if not kills or (kills == {"kill"} and not synced and self.calls(self.server, time)):
+            return
+        if synced:
+            yield f"synced by {', '.join(synced)}"
+        elif self.was_in_no_synced_file:
+            yield "synced by no server"
+        elif files := self.files(self.server, time):
+            yield f"written to {self.server}/{sanitize_text(next(iter(files)), 80)}, not synced"
+        elif self.has_synced_nothing(self.server, time):
+            yield f"not synced by {self.server}"
+
+    @property
+    def _is_alone(self) -> bool:
+        passed = [each for each in self._between_servers if each.src == self.server and each.sent >= self._received]
+        is_on_its_way = any(each.src == self.server and each.sent <= self.acknowledged for each in self.way.sent)
+        is_readable = bool(self.copies) and all(is_text(each.data) and len(each.data) == each.size for each in passed)
+        return len(self.servers) > 1 and (not passed or is_on_its_way or is_readable)
+
+    def _reached(self, time: int) -> list[str]:
+        return [each.dst for each in self.copies if each.arrived <= time and each not in self._lost]
+
+    def _synced_at(self, time: int) -> list[str]:
+        return [each for each in self.servers if self.has_synced(each, time)]
+
+    def _writes(self, server: str) -> list[FileCall]:
+        """Before the value has reached a server, its bytes there mean something else."""
+        own = [each for each in self.way.stored if each.server == server]
+        if server == self.server or not self.copies:
+            return own
+        return [each for each in own if server in self._reached(each.time)]
+
+    @cached_property
+    def _between_servers(self) -> list[Transfer]:
+        """The transfers that arrived during the write."""
+        during = (each for each in self.traffic.transfers if self.write.invoked <= each.arrived <= self.acknowledged)
+        return [each for each in during if each.src in self.servers and each.dst in self.servers]
+
+    @cached_property
+    def _requests(self) -> list[Transfer]:
+        own = (each for each in self.traffic.transfers if each.src == self.write.node)
+        return [each for each in own if self.write.invoked <= each.sent <= self.acknowledged]
+
+    @cached_property
+    def _received(self) -> int:
+        """No server can have had the value before this time."""
+        return min((each.arrived for each in self._requests), default=self.write.invoked)
+
+    @cached_property
+    def _lost(self) -> set[Transfer]:
+        return {*self.traffic.undelivered}
+
+
+def _is_synced_by(call: FileCall, time: int) -> bool:
+    return call.call == "sync" and not call.is_cut_short and call.time + (call.takes or 0) <= time
