@@ -97,4 +97,4 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: pip install . pytest pytest-timeout pytest-xdist
-      - run: pytest --noconftest -m "slow or not slow" tests/bench/test_elsewhere.py tests/test_durations.py
+      - run: pytest --noconftest -m "slow or not slow" tests/bench/cli/test_other_platforms.py tests/support/test_durations.py

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from splitbrain import Database, Tolerance, Unknown, external
 
-PROGRAM = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs" / "embedded_store.py"
+PROGRAM = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs" / "embedded_store.py"
 MODULES = {
     "sqlite-journal": "sqlite3",
     "sqlite-wal": "sqlite3",

@@ -12,7 +12,7 @@ from splitbrain.bench.runtimes.tracer.self_test import best_isolation, obstacle
 from splitbrain.bench.runtimes.tracer.simulation import Simulation
 from splitbrain.support.units import SECOND
 
-PROGRAMS = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs"
+PROGRAMS = Path(__file__).parents[1] / "bench" / "runtimes" / "tracer" / "traced_programs"
 ADDRESS = "198.19.7.1"
 
 needs_tracer = pytest.mark.skipif(bool(obstacle()), reason=obstacle())

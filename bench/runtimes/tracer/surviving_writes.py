@@ -1,6 +1,6 @@
 """Draws which of a disk's unsynced changes survive a fault. It does no input or output.
 
-tests/bench/worlds/test_real_file_systems.py compares the results with those of ext4, XFS and Btrfs.
+tests/bench/runtimes/tracer/test_real_file_systems.py compares the results with those of ext4, XFS and Btrfs.
 """
 
 from collections import defaultdict

@@ -1,0 +1,404 @@
+"""A cause stays open until enough runs have looked for it. Most runs here are scripted, so no system runs."""
+
+import json
+import shlex
+import shutil
+import socket
+from collections.abc import Callable
+from itertools import combinations
+from math import comb
+from pathlib import Path
+from random import Random
+from xml.etree import ElementTree
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.campaign.execution.job import Job, without_result
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.tracking.failure_db import Example, RerunCounts, Sample, TrackedFailure
+from splitbrain.bench.campaign.tracking.resolution import chance_of_none, is_gone, missing_passes
+from splitbrain.bench.cli import main
+from splitbrain.reports.metrics.crash_points import RunCoverage
+from splitbrain.reports.model.origin import Origin
+
+pytestmark = pytest.mark.slow
+
+CAUSES = {
+    "x": "linearizable: stale read, of get",
+    "X": "linearizable: stale read, of cas",
+    "y": "linearizable: lost write, of get",
+    "v": "one-vote: … has voted twice",
+    "V": "one-vote: … gave a second vote",
+    "k": "one-leader: … and … lead",
+    "K": "one-leader: there are two leaders",
+    "r": "one-leader: reworded",
+    "n": "one-leader: nobody leads",
+}
+ORIGINS = {"k": ("two", 1), "K": ("two", 2), "r": ("reworded", 1), "n": ("none", 2)}
+"""The reason and the time of each failure. The others have no origin, as in the campaigns of earlier releases."""
+GRADES = {".": "valid", "?": "inert", "!": "not started"}
+Script = Callable[[Test], str]
+
+
+class Scripted:
+    """Stands in for the workers. A letter of the script says how a test ends, and `^` is Ctrl-C."""
+
+    def __init__(self, script: Script, begun: list[Job]) -> None:
+        self._script, self._begun, self.busy = script, begun, False
+
+    def __enter__(self) -> "Scripted":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.busy = False
+
+    def takes(self, job: Job) -> bool:
+        return not self.busy
+
+    def begin(self, job: Job) -> None:
+        self._begun.append(job)
+        self.busy = True
+
+    def wait(self, seconds: float) -> list[ResultRow]:
+        job, self.busy = self._begun[-1], False
+        letter, *sites = shlex.split(self._script(job.test))
+        if letter == "^":
+            raise KeyboardInterrupt
+        cause = CAUSES.get(letter, "" if letter == "." else GRADES.get(letter))
+        row = replace(
+            without_result(job, GRADES.get(letter, "invalid"), ""), cause=cause, operations=job.test.operations
+        )
+        if letter in CAUSES and job.directory:
+            Path(job.directory).mkdir(exist_ok=True)
+            Path(job.directory, "test.json").write_text("{}")
+        if letter in CAUSES:
+            row = replace(row, found_by=(cause.partition(":")[0],))
+        if letter in ORIGINS:
+            reason, time = ORIGINS[letter]
+            row = replace(row, origin=Origin("one-leader", reason), failed_at=time)
+        if sites:
+            blamed = tuple(sites) * (letter in CAUSES)
+            plan = job.test.plan
+            if plan and plan.aim:
+                plan = replace(plan, aim=replace(plan.aim, only=blamed, blamed=blamed))
+            row = replace(row, sites=RunCoverage(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
+        return [row]
+
+
+class Nights:
+    """Plays one campaign after the other. `begun` has the jobs of the last one, `printed` its output."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+        self._monkeypatch, self._capsys, self._seed = monkeypatch, capsys, 0
+
+    def __call__(self, script: Script | str, seeds: int, options: str = "raft") -> tuple[int, dict[str, int]]:
+        """The exit code, and the number of causes with each status. Each night has new seeds."""
+        self.begun: list[Job] = []
+        executor = Scripted(script if callable(script) else lambda _: script, self.begun)
+        self._monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, **__: executor)
+        own = f"--name n --json --no-shrink --keep 1 --seed {self._seed} --seeds {seeds}"
+        code = main.run(["campaign", *own.split(), *options.split()])
+        self._seed += seeds
+        self.printed = self._capsys.readouterr()
+        assert self.printed.out, self.printed.err
+        self.document = json.loads(self.printed.out)
+        return code, self.document["counts"]
+
+
+@pytest.fixture
+def night(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Nights:
+    monkeypatch.chdir(tmp_path)
+    return Nights(monkeypatch, capsys)
+
+
+def only(seed: int, letter: str = "x", otherwise: str = ".") -> Script:
+    return lambda test: letter if test.seed == seed else otherwise
+
+
+NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
+
+
+def test_the_example_is_repeated_first_and_a_cause_may_come_back(night: Nights) -> None:
+    assert night(only(1), 2) == NEW
+    assert night(only(1), 3) == STILL
+    assert (night.begun[0].test.seed, night.document["tests"]) == (1, 3)
+    assert night(".", 100) == GONE
+    assert night(".", 1) == (0, {})
+    assert night(only(1), 1) == (1, {"back": 1})
+
+
+@pytest.mark.parametrize(("kind", "causes"), [("stall", 1), ("write", 2)])
+def test_crash_points_tell_causes_apart_and_stall_points_do_not(night: Nights, kind: str, causes: int) -> None:
+    assert night(lambda test: f"x '{kind}: {test.seed % 2}'", 4) == (1, {"new": causes})
+
+
+def test_the_passes_of_nights_add_up(night: Nights) -> None:
+    assert night(only(0), 4) == NEW
+    assert [night(".", 28), night(".", 28), night(".", 20)] == [OPEN, OPEN, GONE]
+    assert night.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
+
+
+def test_a_seed_counts_once(night: Nights) -> None:
+    night(only(0), 10)
+    for _ in range(2):
+        assert night(lambda test: "." if test.seed < 100 else "?", 100, "raft --seed 0") == OPEN
+        assert night.document["not_seen"][0]["looked"] == 100
+
+
+def test_a_plan_that_fails_often_shows_the_fix_of_a_rare_cause_at_once(night: Nights) -> None:
+    assert night(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
+    assert night(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
+    assert night(".", 1) == GONE
+
+
+@pytest.mark.parametrize(
+    ("options", "letter"),
+    [("raft --faults none", "."), ("raft --clients 1", "."), ("raft --operations 2", "."), ("raft", "?")],
+)
+def test_weaker_tests_do_not_show_that_it_is_gone(night: Nights, options: str, letter: str) -> None:
+    night(only(0), 10)
+    assert night(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
+    assert night(only(0), 1, options) == STILL
+
+
+def test_another_failure_of_the_example_is_a_new_cause_and_no_pass(night: Nights) -> None:
+    night("x", 3)
+    assert night("y", 20) == (1, {"new": 1, "not seen": 1})
+
+
+@pytest.mark.parametrize(("before", "now"), ["xX", "kr"])
+def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str) -> None:
+    night(only(0, before), 1)
+    assert night(only(0, now), 1) == STILL
+    assert night(".", 40) == GONE
+
+
+def test_a_cause_is_remembered_by_its_origin_whatever_its_sentence(night: Nights) -> None:
+    night(only(0, "k"), 10)
+    assert night(only(10, "K"), 1) == STILL
+
+
+@pytest.mark.parametrize("seed", [0, 10], ids=["in the rerun of the example", "in a new test"])
+def test_another_reason_of_the_same_invariant_is_new(night: Nights, seed: int) -> None:
+    night(only(0, "k"), 10)
+    assert night(only(seed, "n"), 1) == (1, {"new": 1, "not seen": 1})
+
+
+def test_without_an_origin_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
+    night(only(0, "v"), 10)
+    assert night(only(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
+
+
+def test_known_causes_do_not_fail_and_are_still_remembered(night: Nights) -> None:
+    Path("n.toml").write_text('system = "raft"\nknown = ["raft: stale read", "rafts: lost write"]')
+    night(only(0), 100)
+    assert night(".", 1, "n.toml") == night(only(0), 1, "n.toml") == (0, {"known": 1})
+    assert night(only(0), 1) == STILL
+    night("y", 1, "n.toml")
+    assert '"rafts: lost write" in `known` does not match the failure group "raft: lost write"' in night.printed.err
+
+
+def test_a_removed_system_does_not_fail_and_is_not_gone(night: Nights) -> None:
+    night(only(0), 1)
+    assert night(".", 50, "paxos") == (0, {"not tested": 1})
+    assert night(only(0), 1) == STILL
+
+
+def test_a_system_is_known_by_its_declared_name(night: Nights) -> None:
+    night(only(0), 1, "graded_register:system")
+    assert night(only(0), 1, "graded_register:live") == STILL
+    for system in ("graded_register", "graded_register:live"):
+        Path("n.toml").write_text(f'system = "graded_register:live"\nknown = ["{system}: stale read"]')
+        assert night(only(0), 1, "n.toml") == (0, {"known": 1})
+
+
+@pytest.mark.parametrize(
+    ("broken", "fixed"), [("raft --bug reads-locally", "raft"), ("mvcc -o isolation=snapshot", "mvcc")]
+)
+def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(night: Nights, broken: str, fixed: str) -> None:
+    def script(test: Test) -> str:
+        return "x" if test.bug or test.options else "."
+
+    assert [night(script, 3, broken), night(script, 3, fixed)] == [NEW, GONE]
+
+
+def test_todays_test_stands_in_for_an_example_that_cannot_run(night: Nights) -> None:
+    night("x", 3, "raft --workload kv")
+    assert night(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
+
+
+def test_a_failure_in_real_time_is_repeated_once_and_goes_by_its_passes(night: Nights) -> None:
+    options = "raft --world local --seed 0"
+    night(only(0), 2, options)
+    assert [night(".", 20, options), night(".", 20, options)] == [OPEN, GONE]
+    assert len(night.begun) == 21
+
+
+def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
+    options = "compacting_store:system --world simulated"
+
+    def fails_at(site: str) -> Script:
+        return lambda test: (
+            f"x {site}" if test.plan and test.plan.aim and test.plan.aim.only in ((), (site,)) else ". elsewhere"
+        )
+
+    night(lambda test: "x a" if test.plan and test.plan.aim else ".", 4, options)
+    assert night(fails_at("a"), 1, options) == STILL
+    assert night.begun[0].test.plan.aim.only == ("a",)
+    assert night(fails_at("b"), 1, options) == (1, {"new": 1, "not seen": 1})
+    assert night(". c", 1, options) == (0, {"gone": 2})
+
+
+def test_an_aimed_example_keeps_the_large_values_that_the_search_chose(night: Nights) -> None:
+    def script(test: Test) -> str:
+        return "x a" if test.plan and test.plan.aim and test.plan.aim.enlarges_values and test.options else ". b"
+
+    options = "etcd --world simulated --faults kill,power"  # Walks and stalls would leave few aimed runs.
+    assert night(script, 40, options) == NEW
+    assert night(script, 1, options) == STILL
+
+
+def test_a_running_cluster_gets_only_the_tests_of_todays_plan(night: Nights) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        url = f"redis://127.0.0.1:{server.getsockname()[1]} --faults none"
+        night(only(0), 2, f"{url} --clients 3")
+        night(".", 2, f"{url} --clients 2")
+    assert [job.test.clients for job in night.begun] == [2, 2]
+    assert night.document["not_seen"][0]["looked"] == 2
+
+
+def test_an_interrupted_or_killed_campaign_forgets_nothing(night: Nights) -> None:
+    assert night(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
+    assert Path("n.md").read_text().startswith("## n: 1 new failure group; interrupted after 2 of 4 runs\n")
+    Path("runs/n/causes.json").unlink()
+    assert night("^", 5) == OPEN
+    assert night(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
+    assert night(".", 40, "raft --seed 4 --resume") == GONE
+    assert 0 not in {job.test.seed for job in night.begun}
+
+
+def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
+    night(only(0), 1)
+    Path("runs/n/causes.json").write_text("{")
+    assert night(only(0), 1) == STILL
+    assert "rebuilding it" in night.printed.err
+    Path("runs/n-2/causes.json").unlink()
+    Path("runs/n-2/results.jsonl").write_text("nonsense\n")
+    assert night(only(0), 1) == STILL
+    assert "cannot load the failure groups of campaign n-2" in night.printed.err
+    Path("runs/n-3/causes.json").write_text('{"format": 2}')
+    assert main.run(["campaign", "raft", "--name", "n"]) == 254
+
+
+def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("splitbrain.bench.campaign.tracking.retention.RETAINED_CAMPAIGNS", 2)
+    night(".", 1, "raft --name n-2")
+    night(only(1), 30)
+    (example,) = Path("runs/n").glob("*/test.json")
+    for _ in range(3):
+        assert night(".", 1) == OPEN
+    assert sorted(path.parent.name for path in Path("runs").glob("*/campaign.json")) == ["n", "n-2", "n-4", "n-5"]
+    assert example.exists()
+    assert night(".", 600) == GONE
+    assert not Path("runs/n").exists()
+
+
+def test_junit_has_one_failed_case_for_each_cause(night: Nights) -> None:
+    night(only(0, "v"), 100, "raft paxos")
+    night(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
+    cases = ElementTree.parse("n.xml").iter("testcase")
+    assert sorted((case.get("classname"), case.get("name"), case[0].tag) for case in cases) == [
+        ("paxos", "one-vote", "skipped"),
+        *(("raft", name, "failure") for name in ("lost write", "one-vote", "stale read")),
+    ]
+
+
+def remembered(failures: int, runs: int, passes: int, repeats: RerunCounts) -> TrackedFailure:
+    example = Example(cause="", name="", sentence="", test={})
+    sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
+    return TrackedFailure(
+        system="", system_name="", examples=(example,), samples=(sample,), repeats=repeats, last_seen=""
+    )
+
+
+@pytest.mark.parametrize(("failures", "runs", "missing"), [(3, 3, 3), (1, 10, 190), (1, 4, 76)])
+def test_the_missing_passes_are_told(failures: int, runs: int, missing: int) -> None:
+    assert missing_passes(remembered(failures, runs, 0, RerunCounts())) == missing
+
+
+@pytest.mark.parametrize(("of_test", "of_plan"), [(0.3, 0.3), (0.05, 0.05), (0.05, 0.3), (0.02, 0.7), (0.2, 0.02)])
+def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan: float) -> None:
+    """The bug is found in 20 runs, and its plan measured in 8. Then tests and repeats take turns until one fails."""
+    random, wrong, trials = Random(0), 0, 2000
+
+    def passes(rate: float) -> int:
+        return next(count for count in range(10**6) if random.random() < rate)
+
+    for _ in range(trials):
+        failures, measured = (
+            sum(random.random() < rate for _ in range(n)) for rate, n in ((of_test, 20), (of_plan, 8))
+        )
+        both = min(passes(of_test), passes(of_plan))
+        wrong += failures > 0 and is_gone(
+            remembered(failures, 20, both, RerunCounts(failures=measured, runs=8, passes=both))
+        )
+    assert wrong / trials <= 0.05
+
+
+@pytest.mark.parametrize(("failures", "before", "now"), [(1, 4, 3), (3, 3, 3), (2, 5, 6), (2, 3, 0)])
+def test_the_chance_is_that_of_all_ways_to_place_the_failures(failures: int, before: int, now: int) -> None:
+    all_before = sum(max(places) < before for places in combinations(range(before + now), failures))
+    assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
+
+
+def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    released = Path(__file__).parents[3] / "released" / "0.4"
+
+    def after_release(file: Path, *options: str) -> dict[str, list[dict[str, object]]]:
+        runs = tmp_path / str(len(options))
+        shutil.copytree(released / "campaign", runs / "contention")
+        main.run(["campaign", str(file), "--runs-dir", str(runs), "--keep", "0", "--json", *options])
+        return json.loads(capsys.readouterr().out)
+
+    same = after_release(released / "contention.toml")
+    assert [(cause["name"], cause["new"]) for cause in same["causes"]] == [("G2-item (write skew)", False)]
+    assert same["not_seen"] == []
+    fixed = tmp_path / "contention.toml"
+    fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
+    (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
+    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 32, True)
+
+
+@pytest.mark.parametrize(
+    ("scripts", "known", "objection"),
+    [
+        (["?...."], "", ""),
+        (["??........"], "", ""),
+        (["?..", "..."], "", ""),
+        (["???.."], "inert*", ""),
+        (["?..."], "", "too many runs are inconclusive (1 of 4)"),
+        (["???.......", ".........."], "", "too many runs are inconclusive (3 of 10 runs of raft)"),
+        (["?", ".", ".", ".", "."], "", "nothing was tested in 1 run of raft"),
+        (["???"], "inert*", "nothing was tested in 3 runs of raft"),
+        (["!!!"], "not started*", "nothing was tested in 3 runs of raft"),
+    ],
+)
+def test_few_inconclusive_runs_pass_and_many_do_not(
+    night: Nights, scripts: list[str], known: str, objection: str
+) -> None:
+    letters = dict(zip(("raft", "paxos", "sharded", "primary_backup", "ping_pong"), scripts, strict=False))
+    Path("n.toml").write_text(f"system = {json.dumps([*letters])}\nknown = {json.dumps([known] * bool(known))}\n")
+    options = "n.toml --junit j.xml --markdown m.md"
+    code, _ = night(lambda test: letters[test.system][test.seed], len(scripts[0]), options)
+    assert code == (2 if objection else 0)
+    assert ElementTree.parse("j.xml").getroot().get("failures") == str(int(bool(objection)))
+    for text in (Path("m.md").read_text(), Path("runs/n/index.html").read_text()):
+        assert objection in text
+    assert ('class="failures"' in Path("runs/n/index.html").read_text()) == bool(objection)
+
+
+def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(night: Nights) -> None:
+    assert night(only(0, "!"), 20)[0] == 254
+    assert main.run(["campaign", "raft", "--for", "1us"]) == 2

@@ -1,0 +1,207 @@
+"""The gate before all checkers: what does not fit is refused with its line, and nothing judged is never valid."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from samples.handmade import build
+from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+
+import splitbrain
+from splitbrain import Budget, History, Test, Verdict, Workload
+from splitbrain.bench.checking.check_history import CheckOptions, check_history
+from splitbrain.bench.cli import main
+from splitbrain.bench.definition.catalogue import WORKLOADS, workload
+from splitbrain.checkers.data_types.sets import set_full
+from splitbrain.checkers.input_validation import gated
+from splitbrain.checkers.models.catalogue import NAMES, named
+from splitbrain.checkers.signatures import signatures_of
+from splitbrain.checkers.transactions import EVERY, isolation
+from splitbrain.errors import HistoryError, SplitbrainError
+from splitbrain.histories.store import load, save
+
+FINDINGS = sorted((Path(__file__).parents[2] / "findings").iterdir())
+CASES = Path(__file__).parents[2] / "histories" / "cases"
+SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
+
+
+@pytest.fixture(autouse=True)
+def somewhere(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def check(*arguments):
+    return main.run(["check", *arguments])
+
+
+def everything_to_ask():
+    yield from ((name, CheckOptions(named(ARGUMENTS.get(name, name)))) for name in NAMES)
+    yield from ((name, CheckOptions(workload=workload(name))) for name in WORKLOADS)
+    yield from ((level, CheckOptions(isolation(level))) for level in EVERY)
+    yield from ((level, CheckOptions(level=level)) for level in ("sequential", "causal", "session-guarantees"))
+
+
+def judge_by_everything(history):
+    """No workload, model or level raises an internal error, or passes the history without judging its answers."""
+    for name, asked in everything_to_ask():
+        try:
+            checked = next(check_history(history, asked, Budget(seconds=2)))
+        except SplitbrainError:
+            continue
+        if checked.grade == "valid":
+            answered = sum(each.outcome == "ok" for each in checked.choice.history)
+            assert checked.operations_judged == answered > 0, name
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_everything_on_the_history_of_a_model(name):
+    judge_by_everything(of_model(name))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", WORKLOADS)
+def test_everything_on_the_history_of_a_workload(name):
+    judge_by_everything(of_workload(name))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
+def test_everything_on_a_recorded_history(path):
+    try:
+        history = load(path)
+    except HistoryError:
+        pytest.skip("it needs options to be read")
+    judge_by_everything(history[:60])
+
+
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+@pytest.mark.parametrize("name", NAMES)
+def test_nothing_answered_is_no_pass(name, outcome):
+    first = of_model(name)[0]
+    history = build([(0, first.f, first.input, None, outcome, 0, 1)])
+    save(history, "h.jsonl")
+    assert check("h.jsonl", "--model", ARGUMENTS.get(name, name)) == 2
+    verdict = splitbrain.check(history, ARGUMENTS.get(name, name))
+    assert (verdict.validity, verdict.judged) == ("unknown", 0)
+
+
+def test_every_bundled_checker_declares_its_operations():
+    for name in WORKLOADS:
+        for checkers in (workload(name).checkers, *workload(name).weaker.values()):
+            assert all(signatures_of(checker, History()) for checker in checkers), name
+
+
+@pytest.mark.parametrize(("file", "line"), [("h.jsonl", 4), ("h.jsonl.gz", 4), ("h.edn", 3)])
+def test_the_line_of_an_unknown_operation_is_named(file, line, capsys):
+    save(in_turn(SYNCED), file)
+    assert check(file, "--model", "set-full") == 254
+    assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in capsys.readouterr().err
+
+
+def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
+    save(in_turn(SYNCED), "h.edn")
+    assert check("h.edn", "--workload", "set") == 254
+    assert capsys.readouterr().err.endswith("--f sync=none\n")
+    assert check("h.edn", "--workload", "set", "--f", "sync=none") == 0
+    assert "--f excluded 1 of 3 operations" in capsys.readouterr().out
+
+
+def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):
+    save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
+    assert check("h.jsonl", "--model", "set-full") == 254
+    assert (
+        "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in capsys.readouterr().err
+    )
+
+
+def test_an_error_of_a_model_has_its_line_too():
+    records = [
+        {"client": 0, "op": "add", "in": n, "call": 2 * at, "return": 2 * at + 1} for at, n in enumerate((1, "x"))
+    ]
+    Path("h.jsonl").write_text("".join(json.dumps(each) + "\n" for each in records))
+    with pytest.raises(HistoryError, match="the input of add must be an integer") as raised:
+        splitbrain.check("h.jsonl", "counter")
+    assert raised.value.line == 2
+
+
+def test_a_level_does_not_pass_over_other_operations():
+    read = (("r", 5, None),)
+    save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
+    assert check("h.edn", "--level", "strict-serializable") == 254
+
+
+def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(capsys):
+    append, sync = (("append", 1, 1),), ("sync", None, None)
+    save(in_turn([sync, ("txn", append, append), sync, ("txn", (("r", 1, None),), (("r", 1, ()),))]), "h.edn")
+    assert check("h.edn", "--f", "sync=none", "--json") == 1
+    (evidence,) = json.loads(capsys.readouterr().out)["evidence"]
+    assert (evidence["culprit"], {each["index"] for each in evidence["operations"]}) == (3, {1, 3})
+
+
+@pytest.mark.parametrize(
+    ("calls", "option"),
+    [
+        ([("txn", (), ())], "--level=serializable"),
+        ([("txn", (), ())], "--workload=rw"),
+        ([("txn", (), ())], "--model=multi-register"),
+        ([("ping", None, None)], "--workload=ping"),
+        ([("read", None, ()), ("add", 1, None)], "--workload=set"),
+        ([("dequeue", None, None)], "--workload=queue"),
+        ([("send", 1, 0), ("poll", (("x", 0),), (("x", ()),))], "--workload=maelstrom_kafka"),
+        ([("send", 1, 0), ("poll", 0, ())], "--workload=kafka"),
+    ],
+)
+def test_answers_that_prove_nothing_are_no_pass(calls, option):
+    save(in_turn(calls), "h.jsonl")
+    assert check("h.jsonl", option) in (2, 254)
+
+
+@pytest.mark.parametrize(("joined", "code"), [(True, 0), (False, 1)])
+def test_the_responses_of_the_shard_master_are_checked(joined, code):
+    save(in_turn([("join", "g3", joined)]), "h.jsonl")
+    assert check("h.jsonl", "--workload=sharded") == code
+
+
+def test_json_has_the_number_of_operations_judged(capsys):
+    save(build([(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "fail", 2, 3)]), "h.jsonl")
+    assert check("h.jsonl", "--json") == 2  # nothing was read
+    found = json.loads(capsys.readouterr().out)
+    assert (found["operations"], found["judged"], found["checkers"][0]["judged"]) == (2, 1, 1)
+
+
+def test_in_a_run_a_malformed_answer_is_invalid_and_other_operations_are_named():
+    def verdict(calls):
+        (stages,) = gated([set_full()], in_turn(calls), Budget(), requested=True)
+        return next(stages)
+
+    assert verdict([("add", 1, None), ("read", None, 7)]).validity == "invalid"
+    passed = verdict(SYNCED)
+    assert (passed.validity, passed.judged) == ("valid", 2)
+    assert "no checker covers the operation sync" in passed.reason
+
+
+class Own:
+    """A user's checker, which declares nothing."""
+
+    name = "own"
+
+    def __init__(self, **more):
+        self.more = more
+
+    def check(self, history, budget):
+        return Verdict("own", "valid", "fine", **self.more)
+
+
+OWN = Workload("own", "pings", workload("ping").calls, (Own(),))
+BLIND = replace(OWN, checkers=(Own(judged=0),))
+
+
+@pytest.mark.parametrize(("name", "grade"), [("OWN", "valid"), ("BLIND", "unknown")])
+def test_a_checker_of_a_user_needs_no_declaration(name, grade, monkeypatch):
+    monkeypatch.setattr("samples.valid_histories.chosen", globals()[name], raising=False)
+    test = Test(system="ping_pong", workload="samples.valid_histories:chosen", seed=1, faults="none", operations=10)
+    result = splitbrain.run(test, "one")
+    judged = len(result.history) if grade == "valid" else 0
+    assert (result.record.grade, result.verdicts[0].judged) == (grade, judged)
+    assert json.loads(Path("one/results.json").read_text())["verdicts"][0]["judged"] == judged

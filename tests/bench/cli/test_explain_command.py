@@ -1,0 +1,207 @@
+"""Shrinking first, `explain`, `--json`, `--until-failure` and `skill`, as a program uses them."""
+
+import json
+import re
+import shlex
+import signal
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import run
+from splitbrain.bench.cli import main
+from splitbrain.bench.cli.list import KINDS
+from splitbrain.bench.shrinking import workers
+from splitbrain.bench.storage.run_directory import read_recorded
+from splitbrain.reports.trace.storage import read_trace
+from splitbrain.support import interrupts
+
+MANUAL = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "results.md").read_text()
+TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
+COPIES = '[{"family": "messages.duplicate", "at": 0, "lasts": "2s", "rate": 0.5, "delay": "20ms"}]'
+Ask = Callable[[str], Any]
+
+
+def field_names(data: object) -> Iterator[str]:
+    if isinstance(data, dict):
+        yield from data
+        data = [
+            value
+            for name, value in data.items()
+            if name not in ("fields", "grades", "verdicts", "tested", "tested_by_system")
+        ]
+    for each in data if isinstance(data, list) else ():
+        yield from field_names(each)
+
+
+@pytest.fixture
+def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Ask:
+    """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
+    monkeypatch.chdir(tmp_path)
+    Path("copies.json").write_text(COPIES)
+
+    def asked(command: str) -> Any:
+        capsys.readouterr()
+        code = main.run([*shlex.split(command.removeprefix("splitbrain ")), "--json"])
+        document = json.loads(capsys.readouterr().out)
+        assert (document["schema"], document["exit_code"]) == (1, code)
+        assert {name for name in field_names(document) if f"`{name}`" not in MANUAL} == set()
+        return document
+
+    return asked
+
+
+@pytest.mark.slow
+def test_a_failing_run_is_shrunk_and_explained(
+    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.delenv("SPLITBRAIN_SHRINK")
+    found = ask(f"run {TWICE}")
+    small = found["explanation"]
+    assert found["grade"] == found["verdict"]
+    assert (found["verdict"], small["shrunk"], small["run"]) == ("invalid", True, f"{found['run']}/smallest")
+    assert found["replay"] == f"splitbrain run {TWICE}"
+    assert small["operations"] <= 2 < found["operations"]
+    assert small["violation"]["allowed"]
+    assert f"{small['violation']['key']} += " in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
+    event = small["events"][small["look_at"][0] - 1]
+    assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
+    assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
+    assert "shrunk run: operations" in Path(found["report"]).read_text()
+    assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
+    assert main.run(["explain", found["run"]]) == 1
+    printed = capsys.readouterr().out
+    assert event["handler"].split()[0] in printed
+    assert re.search(rf"(?s)Original run: {found['operations']} operations.*Shrunk run: .*Counterexample", printed)
+    assert ask(small["replay"])["same"] is True
+
+    test = read_recorded(Path(small["run"])).test
+    assert len(small["needs_faults"]) == len(test.schedule) == 1
+    assert not run(replace(test, schedule=())).found_by
+
+
+@pytest.mark.slow
+def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
+    assert re.search(r"Key events.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
+    shrunk = ask("shrink latest")
+    assert shrunk["operations"] <= 2 < shrunk["attempts"]
+    assert shrunk["finished"] is True
+
+
+@pytest.mark.slow
+def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
+    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    recorded = ask(f"run {TWICE} --no-shrink")["run"]
+    monkeypatch.setattr(interrupts, "SAME", -1)  # Both signals count, however quickly they follow each other.
+    monkeypatch.setattr(workers, "run", lambda test, **_: signal.raise_signal(signal.SIGTERM))
+    assert ask(f"shrink {recorded}")["finished"] is False
+    assert main.run(["shrink", recorded]) == 1
+    printed = capsys.readouterr().out
+    assert f"Not shrunk, after 0 runs\nShrinking stopped early. To finish it: splitbrain shrink {recorded}" in printed
+
+
+def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    found = ask(f"run {TWICE}")
+    trace = read_trace(Path(found["run"]))
+
+    def printed(options: str) -> str:
+        assert main.run(["explain", *options.split()]) == 1
+        return capsys.readouterr().out
+
+    def rows(options: str) -> list[tuple[str, str]]:
+        return re.findall(r"(?m)^[ >] +(\d+\.\d)  (.*)", printed(options))
+
+    assert (len(rows("")), len(rows("--all"))) == (len(trace.key_events), len(trace.events))
+    assert len(rows("--all --node c1")) == sum("c1" in (each.node, each.sender, *each.targets) for each in trace.events)
+    assert {key for _, row in rows("--all --key y") for key in re.findall(r"key=(\w)", row)} == {"y"}
+    time = f"{found['explanation']['events'][found['explanation']['look_at'][0] - 1]['t'] * 1000:.1f}"
+    assert {shown for shown, _ in rows(f"--all --since {time}ms --until {time}ms")} == {time}
+    assert re.search(r"def on_Request.*\n(.*\n)*  \* +\d+ ", printed(f"--since {time}ms --until {time}ms"))
+    for options, message in (("--node s9", "no node 's9'; it has c0"), ("--since 2s --until 1s", "later than")):
+        assert main.run(["explain", *options.split()]) == 254
+        assert message in capsys.readouterr().err
+
+
+def test_a_run_without_a_readable_trace_is_explained_from_its_results(
+    ask: Ask, capsys: pytest.CaptureFixture[str]
+) -> None:
+    found = ask(f"run {TWICE}")
+    Path(found["run"], "trace.json.gz").write_text("damaged")
+    assert main.run(["explain"]) == 1
+    assert found["explanation"]["events"][-1]["text"] in capsys.readouterr().out
+    assert main.run(["explain", "--all"]) == 254
+
+
+def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
+    series = ask("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
+    assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
+    assert (series["grades"], series["causes"][0]["grade"]) == ({"invalid": 2}, "invalid")
+    assert not list(Path("runs").glob("*/*/smallest"))
+    assert ask("explain --shrink")["explanation"]["operations"] == 1
+    assert [each["verdict"] for each in ask("list runs")["items"]] == ["invalid"] * 2
+
+
+@pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
+def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
+    Path("kill.json").write_text('[{"family": "kill", "at": {"moment": "sync_done", "n": 9}, "lasts": "10ms"}]')
+    options = "--bug volatile-table --faults kill.json --operations 20"
+    series = ask(f"run exactly_once {options} --seed 0 --seeds {seeds} --until-failure")
+    assert (series["verdicts"], series["failure"]["seed"], series["exit_code"]) == ({"valid": 2, "invalid": 1}, 2, 1)
+    assert ask("explain")["seed"] == 2
+
+
+def test_a_valid_run_has_nothing_to_explain(ask: Ask) -> None:
+    assert ask("run ping_pong --seed 1 --seeds 2 --until-failure")["exit_code"] == 0
+    found = ask("run ping_pong --seed 1")
+    assert (found["exit_code"], found["violation"], found["explanation"]) == (0, None, None)
+    assert ask("explain") == found
+
+
+def test_results_of_format_1_are_explained(ask: Ask) -> None:
+    found = ask(f"run {TWICE}")
+    path = Path(found["run"]) / "results.json"
+    data = json.loads(path.read_text())
+    data["record"]["story"] = {"sentences": [{"time": 1, "node": "s1", "text": "s1 is killed"}]}
+    path.write_text(json.dumps({name: data[name] for name in ("record", "verdicts", "beyond")}))
+    old = ask("explain")
+    assert all(old[name] == found[name] for name in ("violation", "cause", "operations"))
+    path.write_text("{")
+    assert main.run(["explain"]) == 254
+
+
+@pytest.mark.slow
+def test_a_campaign_names_the_examples_of_each_cause(ask: Ask) -> None:
+    found = ask("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
+    (cause,) = found["causes"]
+    assert (found["tests"], cause["count"]) == (3, 3)
+    assert ask(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]
+
+
+@pytest.mark.slow
+def test_real_processes_record_who_answered_and_who_led(ask: Ask) -> None:
+    found = ask("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
+    servers = json.loads((Path(found["run"]) / "servers.json").read_text())
+    assert servers["asked"]
+    assert set(servers["asked"].values()) <= {each["server"] for each in servers["roles"] if each["role"] == "leader"}
+
+
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "runs"])
+def test_every_list_has_names(ask: Ask, kind: str) -> None:
+    assert ask(f"list {kind} {'etcd' if kind == 'options' else ''}")["items"][0]["name"]
+
+
+@pytest.mark.usefixtures("ask")
+def test_the_guide_has_real_options_and_replaces_nothing(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.run(["skill", "skills/splitbrain"]) == 0
+    guide = Path("skills/splitbrain/SKILL.md")
+    for name, rest in re.findall(r"^splitbrain (\w+)(.*)", guide.read_text(), re.MULTILINE):
+        assert main.run([name, "--help-all" if name in ("run", "campaign") else "--help"]) == 0
+        assert set(re.findall(r"--[\w-]+", rest)) <= set(re.findall(r"--[\w-]+", capsys.readouterr().out))
+    guide.write_text("mine")
+    assert main.run(["skill", "skills/splitbrain"]) == 254
+    assert guide.read_text() == "mine"

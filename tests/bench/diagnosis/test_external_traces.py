@@ -1,0 +1,354 @@
+"""The trace of external programs shows where a missed value was, and claims no more than the traffic shows."""
+
+import shutil
+from dataclasses import replace as replace_data
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from oracles.external_trace import mismatches
+from samples.handmade import MS, judge
+from samples.made_runs import MadeRun
+from traced import needs_tracer
+
+import splitbrain
+from splitbrain.bench.diagnosis.failed_run import FailedRun
+from splitbrain.bench.run import Recording
+from splitbrain.nemesis.fault import FaultLocation
+from splitbrain.nemesis.loss import Loss
+from splitbrain.reports.metrics.churn import Change
+from splitbrain.reports.model.record import Crash
+from splitbrain.reports.model.server_record import LONGEST_EXCERPT, LogLine, RoleSpan
+from splitbrain.reports.trace.external.context import WINDOW
+from splitbrain.reports.traffic.observations import FileCall
+
+FAULTS = ("fault", "heal")
+ACKNOWLEDGED = "Value 246 at the acknowledgement"
+
+
+def missed(*servers: str) -> MadeRun:
+    """n1 acknowledges 246 at 199 ms, and the last server misses it."""
+    run = MadeRun(*servers)
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    run.operation("c1", servers[-1], "read", None, 5000, 5010)
+    return run
+
+
+def wrote(path: str, data: bytes = b"x 246") -> FileCall:
+    return FileCall("n1", 150 * MS, "write", path, start=0, size=len(data), data=data)
+
+
+def synced(path: str, takes: int = 1) -> FileCall:
+    return FileCall("n1", 160 * MS, "sync", path, takes=takes * MS)
+
+
+def test_a_paused_server_answers_after_it_continues_and_the_links_that_hold_the_value_are_shown() -> None:
+    run = missed("n1", "n2", "n3")
+    run.fault("links.hold", "n1 → n2 n3", 10, 6000, [("n1", "n2"), ("n1", "n3")])
+    run.fault("links.hold", "n2 → n1", 20, 6000, [("n2", "n1")])
+    run.fault("pause", "n1", 50, 150)
+    for server in ("n2", "n3"):
+        run.send("n1", server, 160, b"set 246", takes=5900)
+    run.rows()
+    assert [(each.time // MS, each.kind, each.fault) for each in run.trace.key_events] == [
+        (10, "fault", 0),
+        (50, "fault", 2),
+        (100, "invoke", None),
+        (150, "heal", 2),
+        (160, "send", None),
+        (160, "send", None),
+        (200, "complete", None),
+        (5000, "invoke", None),
+        (5010, "complete", None),
+    ]
+    assert run.fields == {
+        ACKNOWLEDGED: "received by no other server",
+        "Value 246 at the failure": "not found in messages to n3",
+    }
+
+
+@pytest.mark.parametrize(
+    ("data", "sent", "claim"),
+    [
+        (b"set 246", 110, "received by n2"),
+        (b"\x08\xf6\x01", 110, None),  # an encoding that is not searched
+        (b"\x08\xf6\x01", 300, "received by no other server"),
+    ],
+)
+def test_a_search_in_vain_does_not_show_that_nobody_had_the_value(data: bytes, sent: int, claim: str | None) -> None:
+    run = missed("n1", "n2")
+    run.send("n1", "n2", sent, data)
+    run.rows()
+    assert run.fields.get(ACKNOWLEDGED) == claim
+
+
+@pytest.mark.parametrize(
+    ("calls", "claim"),
+    [
+        ([], "synced by no server"),
+        ([wrote("log"), synced("log", takes=100)], "synced by no server"),
+        ([wrote("log"), synced("log")], "synced by n1"),
+        ([wrote("log"), synced("other")], "written to n1/log, not synced"),
+        ([wrote("log", b"compressed"), synced("log")], None),
+    ],
+)
+def test_the_value_on_the_disk(calls: list[FileCall], claim: str | None) -> None:
+    run = missed("n1")
+    run.calls += calls
+    run.fault("power", "n1", 1000, 2000, stall=1)
+    run.rows()
+    assert run.fields.get(ACKNOWLEDGED) == claim
+
+
+@pytest.mark.parametrize("calls", [[], [wrote("log")]])
+def test_a_kill_loses_only_what_was_not_written(calls: list[FileCall]) -> None:
+    run = missed("n1")
+    run.calls += calls
+    run.fault("kill", "n1", 1000, 2000)
+    run.rows()
+    assert (ACKNOWLEDGED in run.fields) == (not calls)
+
+
+@pytest.mark.parametrize(
+    ("calls", "lost"),
+    [
+        ([wrote("new"), FileCall("n1", 151 * MS, "rename", "new", "data")], ["Lost in n1/data"]),
+        ([wrote("log", b"compressed"), synced("log")], []),
+        ([wrote("txn/7", b"merge")], []),  # The value was still in memory.
+    ],
+)
+def test_a_power_failure_names_the_file_that_lost_the_value(calls: list[FileCall], lost: list[str]) -> None:
+    run = missed("n1")
+    run.calls += calls
+    losses = Loss("n1", "txn/7", "its name", 2000 * MS), Loss("n1", "data", "1 sector", 851 * MS, ext4_keeps=True)
+    run.fault("power", "n1", 1000, 2000, stall=1, detail="n1 (unsynced changes of n1/txn/7 lost)", losses=losses)
+    run.rows()
+    assert [label for label in run.fields if label != ACKNOWLEDGED] == lost
+    (power,) = (each for each in run.trace.key_events if each.kind == "fault")
+    assert power.details == {
+        "lost in n1/txn/7": "its name; oldest change 2.00 s earlier",
+        "lost in n1/data": "1 sector; oldest change 851 ms earlier; possible on XFS, not on default ext4",
+    }
+
+
+@pytest.mark.parametrize(("stall", "end", "told"), [(300, 1000, [350]), (6000, 7000, [])])
+def test_a_power_failure_is_shown_when_it_happens_and_not_when_the_disk_stalls(
+    stall: int, end: int, told: list
+) -> None:
+    run = missed("n1")
+    run.fault("power", "n1", 50, end, stall=stall)
+    run.rows()
+    assert [each.time // MS for each in run.trace.key_events if each.kind == "fault"] == told
+
+
+@pytest.mark.parametrize("points", [1, 2])
+def test_a_place_is_shown_only_if_it_alone_repeats_the_failure(points: int) -> None:
+    run, place = (
+        missed("n1"),
+        FaultLocation(server="n1", site="", operation="", words="before a sync", in_recovery=False),
+    )
+    for number in range(points):
+        run.fault("kill", "n1", 1000 + 500 * number, 1100 + 500 * number, place=place)
+    run.calls.append(FileCall("n1", 1000 * MS, "sync", "log", is_stopped=True))
+    rows = run.rows("file", *FAULTS, blamed=1)
+    assert (rows == ["interrupted sync log", "kill n1", "restart n1"]) == (points == 1)
+    assert any(each.key.reason == "crash point" for each in run.trace.key_events) == (points == 1)
+
+
+def test_a_paused_server_that_is_killed_comes_back_with_its_restart() -> None:
+    run = missed("n1")
+    run.fault("pause", "n1", 1000, 6000)
+    run.fault("kill", "n1", 2000, 3000)
+    assert run.rows(*FAULTS) == ["pause n1", "kill n1", "restart n1"]
+
+
+def test_a_paused_server_runs_while_its_disk_stalls() -> None:
+    run = missed("n1")
+    run.fault("pause", "n1", 10, 3000)
+    run.fault("power", "n1", 50, 2000, stall=900)
+    assert run.rows()[:3] == ["pause n1", "resume n1", "write x = 246"]
+
+
+def test_a_power_failure_at_the_heal_comes_before_its_restart() -> None:
+    run = missed("n1", "n2")
+    run.fault("pause", "n2", 500, 2000)
+    run.fault("power", "n1", 1000, 2000, stall=3000)
+    assert run.rows(*FAULTS, minimal=True) == ["pause n2", "resume n2", "power failure n1", "restart n1"]
+
+
+def test_a_walk_tells_the_scenes_before_its_evidence() -> None:
+    run = missed("n1", "n2", "n3")
+    run.fault("kill", "n2", 1, 2)
+    run.fault("pause", "n3", 3, 4)
+    run.fault("kill", "n1", 1000, 2000)
+    assert "kill n2" not in run.rows()
+    scenes = (Change(1, True, "n2", "kill", ""), Change(1, False, "n3", "pause", "n2"))
+    assert run.rows(changes=scenes)[:3] == ["kill n2", "restart n2", "pause n3"]
+
+
+def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
+    run = missed("n1", "n2")
+    run.fault("kill", "n1", 1000, 2000)
+    run.fault("kill", "n2", 3000, 4000)
+    run.calls.append(synced("log"))
+    crash = Crash(node="", server="n1", sentence="n1 was not ready within 5 s", time=9000 * MS)
+    steps = run.rows(grade="crashed", crashes=(crash,))
+    assert steps == ["sync log (takes 1 ms)", "kill n1", "restart n1", f"crash {crash.sentence}"]
+
+
+def test_a_fault_after_the_failure_is_not_needed() -> None:
+    run = missed("n1")
+    run.fault("kill", "n1", 6000, 7000)
+    assert (run.rows(*FAULTS, minimal=True), run.story.needs_no_fault) == ([], True)
+
+
+def test_a_new_leader_comes_with_the_fault_that_deposed_the_old_one() -> None:
+    run = missed("n1", "n2", "n3")
+    roles = RoleSpan("n1", "leader", 0, 1000 * MS), RoleSpan("n3", "leader", 1500 * MS, 9000 * MS)
+    run.servers = replace(run.servers, roles=roles)
+    run.fault("pause", "n1", 1000, 1400)
+    for start in (2000, 3000, 4000):
+        run.fault("kill", "n2", start, start + 100)
+    assert run.rows("role", *FAULTS)[:3] == ["pause n1", "resume n1", "role leader (polled)"]
+
+
+def test_a_server_that_does_not_recover_is_quoted() -> None:
+    run = MadeRun("n1")
+    run.fault("power", "n1", 100, 200, stall=1, detail="n1 (unsynced changes of n1/zone (1 sector) lost)")
+    run.fault("pause", "n1", 300, 400)
+    run.operation("c0", "n1", "read", None, 1000, 1010, "fail")
+    lines = {10: "error 1: no IPv6", 210: "error 2: no IPv6", 220: "failed to parse zone file"}
+    run.servers = replace(run.servers, logs=tuple(LogLine("n1", at * MS, text) for at, text in lines.items()))
+    assert run.rows(liveness={"promised": True, "met": False, "sentence": "", "since": 1000 * MS})[:3] == [
+        "power failure n1 (unsynced changes of n1/zone (1 sector) lost)",
+        "restart n1",
+        "log failed to parse zone file",
+    ]
+
+
+def test_leaders_of_other_groups_are_not_selected() -> None:
+    run = missed("a1", "b1", "b2", "a2")
+    terms = {"a1": 0, "b1": 10, "a2": 1500, "b2": 2500}
+    run.servers = replace(
+        run.servers,
+        asked={0: "a1", 1: "a2"},
+        roles=tuple(RoleSpan(name, "leader", at * MS, 9000 * MS) for name, at in terms.items()),
+    )
+    trace = replace_data(run.failed(), groups={name: name[0] for name in terms}).explained().trace
+    assert [each.node for each in trace.key_events if each.kind == "role"] == ["a2"]
+    assert [node.group for node in trace.nodes if node.kind == "server"] == ["a", "b", "b", "a"]
+
+
+@pytest.mark.parametrize(("heard", "is_alone"), [(900, True), (5005, False)])
+def test_a_response_without_a_peer_message_is_a_field(heard: int, is_alone: bool) -> None:
+    run = missed("n1", "n2")
+    run.send("n1", "n2", heard, b"heartbeat")
+    run.rows()
+    assert (run.trace.failure in [field.event for field in run.trace.conclusions.fields]) == is_alone
+
+
+def test_an_acknowledgement_that_leaves_before_the_sync_is_shown_before_it() -> None:
+    run = missed("n1")
+    run.calls += [wrote("log"), FileCall("n1", 199 * MS, "sync", "log", is_cut_short=True)]
+    run.fault("power", "n1", 190, 2000, stall=20)
+    assert run.rows("send", "file")[1:] == ["send ok", "interrupted sync log"]
+
+
+def test_a_delayed_message_links_to_its_send_and_a_lost_one_is_dropped() -> None:
+    run = missed("n1", "n2")
+    run.send("n1", "n2", 1, b"old", takes=500)
+    run.undelivered.append(replace(run.transfers[-1], sent=2 * MS))
+    run.rows()
+    send, drop, delivery = (
+        each for each in run.trace.events if each.kind == "send" or (each.sender, each.node) == ("n1", "n2")
+    )
+    assert (drop.kind, delivery.time, delivery.cause, send.sends[0].receipts) == (
+        "drop",
+        501 * MS,
+        send.id,
+        (delivery.id,),
+    )
+
+
+def test_the_excerpt_has_a_loop_once_between_faults() -> None:
+    run = missed("n1", "n2")
+    run.fault("partition", "n1", 1295, 3000)
+    for time in range(1000, 2000, 10):
+        run.send("n1", "n2", time, b"ping")
+    run.rows()
+    assert [each.time // MS for each in run.excerpt if each.data == "ping"] == [1000, 1300]
+
+
+def test_a_long_run_keeps_a_window_the_counterexample_and_an_old_vote() -> None:
+    run = missed("n1", "n2")
+    for time in range(5000):
+        run.send("n1", "n2", time, b"VOTE 3" if time == 1000 else b"APPEND %d" % (10_000 + time))
+    run.rows()
+    ids, (window,) = {each.id for each in run.trace.events}, run.trace.windows
+    assert ids >= {*range(window.first, window.last + 1)} >= {run.trace.failure}
+    assert WINDOW < len(ids) < run.trace.total == len(run.transfers) + 4
+    assert {"VOTE 3", "APPEND 14999", "write 246"} <= {each.message.data for each in run.trace.events if each.nearby}
+    assert len(run.excerpt) == LONGEST_EXCERPT
+    assert len(run.excerpt) + sum(each.omitted for each in run.excerpt) == len(run.transfers)
+
+
+def test_the_oracle_notices_invented_and_misleading_rows() -> None:
+    run = missed("n1")
+    run.fault("kill", "n1", 1000, 2000)
+    run.rows()
+    events, played = run.trace.events, run.failed().played
+    shifted = [(*events[:n], replace(each, time=each.time + 1), *events[n + 1 :]) for n, each in enumerate(events)]
+    for wrong in (*shifted, events[::-1], [each for each in events if each.kind != "heal"]):
+        assert mismatches(replace(run.trace, events=wrong), played)
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")
+def test_every_row_of_real_servers_is_a_recorded_event(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """One store does not sync, and the other replicates late."""
+    monkeypatch.syspath_prepend(Path(__file__).parents[2] / "helpers" / "single_server")
+    found, explained = [], FailedRun.explained
+
+    def checked(failed: FailedRun) -> object:
+        traces = (explained(replace_data(failed, minimal=minimal)).trace for minimal in (False, True))
+        found.append([each for trace in traces for each in mismatches(trace, failed.played)])
+        return explained(failed)
+
+    monkeypatch.setattr(FailedRun, "explained", checked)
+    for name, faults, time, seeds in (
+        ("variants:forgiving", "power,pause,partition", "3s", 32),
+        ("redis", "partition,pause,kill", "8s", 4),
+    ):
+        options = {"world": "simulated", "faults": faults, "time": time, "rate": 20, "beyond_tolerance": True}
+        replay = Recording(None, "", event_log="unknown")  # A replay is not rerun.
+        for seed in range(seeds):
+            assert not splitbrain.run(name, tmp_path / "run", seed=seed, recording=replay, **options).unwritten
+    assert [wrong for wrong in found if wrong] == []
+    assert len(found) >= 24
+
+
+def test_traffic_on_other_keys_is_kept_but_not_listed() -> None:
+    run = MadeRun("n1", "n2")
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    run.operation("c0", "n1", "write", 357, 300, 400, key="y")
+    run.operation("c1", "n2", "read", None, 5000, 5010)
+    for time, data in enumerate((b"set y 357", b"set y 357, x 246", b"VOTE 357"), 310):
+        run.send("n1", "n2", time, data)
+    run.rows()
+    unlisted = [each.message.data for each in run.trace.events if each.message and not each.nearby]
+    assert unlisted == ["write 357", "set y 357", "ok"]
+
+
+def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omits_it() -> None:
+    run = MadeRun("n1")
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    run.operation("c0", "n1", "write", 357, 300, 400)
+    run.operation("c1", "n1", "read", None, 5000, 5010)
+    failed = run.failed()
+    verdict = judge(failed.played.history, "stale read", [0, 2])
+    verdict = replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("357",)),))
+    trace = replace_data(failed, verdicts=[verdict]).explained().trace
+    assert [each.operation for each in trace.key_events if each.kind == "complete"] == [0, 1, 2]

@@ -1,0 +1,221 @@
+"""The sampled reader against the general reader. It may decline a file, but never read it differently."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from random import Random
+
+import pytest
+from checking import notations
+from checking.clients import Load, records
+from notations import written
+
+import splitbrain
+from splitbrain import History, HistoryError
+from splitbrain.histories import general_reader
+from splitbrain.histories._native import NATIVE
+from splitbrain.histories.field_mapping import NO_OPTIONS, OWN_MODEL, Options, parse
+from splitbrain.histories.formats.detect import detect, records_in
+from splitbrain.histories.formats.inference.infer import infer
+from splitbrain.histories.formats.mapping.apply import apply
+from splitbrain.histories.formats.parsers.times import nanoseconds
+
+if not NATIVE:
+    pytest.skip("the sampled reader needs native code", allow_module_level=True)
+
+from splitbrain.histories.formats.sampled import reader
+from splitbrain.histories.formats.sampled.scan import NeedsGeneralReaderError, Scan
+
+
+def jepsen_events(operations):
+    """With indices, faults, and values that hold the key."""
+    found = [
+        {
+            "process": it["client"],
+            "type": it["event"],
+            "f": it["op"],
+            "value": [it["key"], it["value"]],
+            "at": it["time"],
+        }
+        for it in notations.events(operations)
+    ]
+    found.insert(90, {"process": "nemesis", "type": "info", "f": "kill", "value": "n1", "at": found[90]["at"]})
+    return [each | {"index": index} for index, each in enumerate(found)]
+
+
+def events_by_client(operations):
+    return sorted(notations.events(operations), key=lambda each: each["client"])
+
+
+def with_faults(operations):
+    """With errors, messages, nodes, times in milliseconds since 1970, and a cas in two fields."""
+    for number, each in enumerate(operations):
+        record = {
+            "thread": f"t{each['client']}",
+            "op": each["op"],
+            "key": each["key"],
+            "node": number % 3,
+            "seq": number,
+        }
+        record |= dict(zip(("old", "new"), each["in"], strict=True)) if each["op"] == "cas" else {"arg": each["in"]}
+        record |= {
+            "start": 1_767_225_600_000 + each["call"] // 10**6,
+            "end": 1_767_225_600_000 + each["return"] // 10**6,
+        }
+        failure = {"status": "failed", "error": "rejected"} if number % 2 else {"status": "timeout", "end": None}
+        yield record | ({"status": "ok", "result": each["out"]} if number % 17 else failure | {"msg": f"try {number}"})
+
+
+LAYOUTS = (
+    *(notations.seconds, notations.with_status, notations.own_names, notations.nested, notations.with_ids),
+    *(notations.dates, notations.events, jepsen_events, events_by_client, with_faults),
+)
+SYNTAXES = (notations.json_lines, notations.json_array, notations.table)
+ODD_VALUES = (
+    *(None, "", "nil", "N/A", 0, 1, -1, True, False, 1.0, 2.5, "7", "7.0", 7, 200, 404, 10**18, 'é\t"', "a=1 b=2 c=3"),
+    *("timeout", "fail", "info", "ok", "meh", "not_found", "delete", "invoke", "nemesis", "connection reset"),
+    *([], [1, 2], [1, 2, 3], ["ok", 5], {}, {"code": 5}, {"Ok": 5}),
+)
+NEW_FIELDS = ("error", "status", "note", "ttl", "if_match", "shard", "found", "table", "retry", "initial", "oops")
+
+
+@pytest.fixture
+def small_samples(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Both readers look at fewer records, so that most of a short file is outside the sample."""
+    sizes = {
+        "inference.events.SAMPLE inference.layout.SAMPLE inference.function_field.SAMPLE sampled.selection.SAMPLE": 30,
+        "inference.sample.FIRST_OF_KIND sampled.selection.FIRST_OF_KIND": 10,
+        "inference.sample.RARE_VALUES sampled.selection.RARE_VALUES sampled.selection._SPARE_VALUES": 4,
+        "sampled.reader.HEAD_RECORDS mapping.rounding._SAMPLE": 20,
+    }
+    for names, size in sizes.items():
+        for name in names.split():
+            monkeypatch.setattr(f"splitbrain.histories.formats.{name}", size)
+
+
+def facts(history: History) -> list[object]:
+    """`repr` tells 1 from true."""
+    about = history.reading, history.warnings, history.labels, history.coarse, history.nemesis, history.initial
+    return [*about, history.columns.lines, *map(repr, history)]
+
+
+def is_read_alike(data: bytes, options: Options = NO_OPTIONS) -> bool:
+    """Whether the sampled reader takes the file. If it does, the general reader must agree."""
+    try:
+        format = detect("file", data)
+    except HistoryError:
+        return False
+    sampled = reader.try_reading("file", data, format, options)
+    if sampled is not None:
+        table = records_in("file", data, format, options, native=False)
+        assert facts(sampled) == facts(apply(infer(table, options), table))
+    return sampled is not None
+
+
+def generated(layout: Callable, kind: str = "kv", size: int = 250, seed: int = 1) -> list[dict]:
+    return [*layout(records(Load(kind, size, keys=7, clients=4), Random(seed)))]
+
+
+@pytest.mark.parametrize("options", [NO_OPTIONS, {OWN_MODEL: ""}], ids=["bundled", "own"])
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_ordinary_files_are_read_natively(layout: Callable, options: Options, small_samples: None) -> None:
+    for syntax, kind in zip(SYNTAXES, ("kv", "cas", "unique"), strict=True):
+        if (layout, syntax) != (notations.nested, notations.table):
+            data = syntax(generated(layout, kind))
+            reader.read("file", data, detect("file", data), options)
+            assert is_read_alike(data, options)
+
+
+def test_options_and_indented_json(small_samples: None) -> None:
+    data = json.dumps(generated(with_faults, "cas"), indent=2).encode()
+    assert is_read_alike(data, parse("client=thread+node,call=start:us,return=end:us,none=seq", "failed=info"))
+
+
+def surprise(random: Random, rows: list[dict]) -> None:
+    """Change one field of a late record."""
+    row = random.randrange(len(rows) * 3 // 4, len(rows))
+    record = random.choice([rows[row], *(each for each in rows[row].values() if isinstance(each, dict) and each)])
+    field, odd = random.choice([*record]), json.loads(json.dumps(random.choice(ODD_VALUES)))
+    match random.randrange(8):
+        case 0:
+            del record[field]
+        case 1:
+            record[random.choice(NEW_FIELDS)] = odd
+        case 2:
+            record[field] = random.choice(rows).get(field)
+        case 3:
+            rows.insert(row, dict(rows[row])) if random.random() < 0.5 else rows.pop(row)
+        case _:
+            record[field] = odd
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_random_late_surprises(layout: Callable, small_samples: None, share: float) -> None:
+    count, taken = round(300 * share), 0
+    for seed in range(count):
+        random = Random(f"{layout.__name__} {seed}")
+        rows = generated(layout, random.choice(("kv", "cas", "unique", "counter", "set")), seed=seed)
+        surprise(random, rows)
+        data = bytearray(random.choice(SYNTAXES)(rows))
+        if seed % 6 == 0:
+            data[-random.randrange(1, 500)] = random.choice(b'\n\r\t\0\xff ",:.-e0\\{}[]')
+        taken += is_read_alike(bytes(data), {OWN_MODEL: ""} if seed % 5 == 0 else NO_OPTIONS)
+    assert taken > count / 5
+
+
+@pytest.mark.slow
+def test_other_recorders_and_the_examples_of_all_rules(share: float) -> None:
+    files = [path.read_bytes() for path in sorted((Path(__file__).parents[1] / "rules").glob("*/*"))]
+    files += [written(f"sampled.{number}").text.encode() for number in range(round(2_000 * share))]
+    assert sum(map(is_read_alike, files)) > len(files) / 5
+
+
+def loaded(path: Path) -> object:
+    try:
+        return facts(splitbrain.load(path))
+    except HistoryError as error:
+        return str(error)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ({"status": "meh"}, "what `meh` means"),
+        ({"start": 1_767_225_700 * 10**9, "end": 1_767_225_701 * 10**9}, "different units"),
+        ({"start": None}, ":4501: the operation has no start time"),
+        ({"arg": None}, "f='write', key='k9', input=None"),
+        ({"seq": 9000}, "are retries"),
+        (None, ":4501: not JSON: cut off"),
+    ],
+    ids=["status", "unit", "null time", "null value", "repeated id", "truncated"],
+)
+def test_a_late_surprise_in_a_large_file(change: dict | None, expected: str, tmp_path: Path, monkeypatch) -> None:
+    rows = generated(with_faults, "unique", 4_499)
+    write = rows[-1] | {"op": "write", "key": "k9", "arg": 77, "result": None, "seq": 9000}
+    data = notations.json_lines([*rows, write, write | {"seq": 9001} | (change or {})])
+    assert len(data) > general_reader.MIN_SAMPLED_BYTES
+    (path := tmp_path / "history.jsonl").write_bytes(data if change else data[:-20])
+    result = loaded(path)
+    monkeypatch.setattr(general_reader, "NATIVE", False)
+    assert result == loaded(path)
+    assert expected in str(result)
+
+
+def test_timestamps_are_converted_exactly() -> None:
+    random = Random(1)
+    times: list[object] = [round(random.random() * 10 ** random.randint(-6, 9), digits % 20) for digits in range(2_000)]
+    for _ in range(2_000):
+        day = f"{random.randint(1970, 2099)}-{random.randint(1, 12):02}-{random.randint(1, 28):02}"
+        ending = random.choice(("", ".5", ",123", ".1234567891")) + random.choice(("", "Z", "+05:30", "-0800"))
+        times.append(f"{day}{random.choice('T ')}23:59:{random.randint(0, 60):02}{ending}")
+    times += ["2024-02-29T00:00:00Z", "123"]
+    scan = Scan(json.dumps([{"t": each} for each in times]).encode(), "", {"t": 10**9})
+    assert [*scan.times["t"]] == [nanoseconds(each, 10**9) for each in times]
+
+
+@pytest.mark.parametrize("time", ['"2023-02-29T00:00:00Z"', '"2024-01-01T24:00:00"', '""', "01", "1.", "1e+99", "true"])
+def test_malformed_timestamps_are_left_to_the_general_reader(time: str) -> None:
+    with pytest.raises(NeedsGeneralReaderError):
+        Scan(f'{{"t": {time}}}'.encode(), "", {"t": 1})
