@@ -28,7 +28,9 @@ ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
 READMES = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.md") if "templates" not in path.parts)
-DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), *READMES, *PAGES])
+DOCUMENTS = sorted(
+    [*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), *ROOT.glob("benchmarks/databases/*.md"), *READMES, *PAGES]
+)
 FINDINGS = ROOT / "benchmarks" / "findings"
 
 

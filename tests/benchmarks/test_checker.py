@@ -6,11 +6,11 @@ from pathlib import Path
 
 import checker
 import pytest
-from checking import clients, forms, ordinary, peers, rivals, rows, strings
-from checking.measure import Cell
-from checking.plot import plot
-from checking.shapes import OPEN, Shape, record
-from checking.targets import TARGETS, judged
+from checker_suite import clients, forms, ordinary, peers, rivals, rows, strings
+from checker_suite.measure import Cell
+from checker_suite.plot import plot
+from checker_suite.shapes import OPEN, Shape, record
+from checker_suite.targets import TARGETS, judged
 from click.testing import CliRunner
 from oracles.random_columns import is_linearizable
 

@@ -37,7 +37,7 @@ class Entry(msgspec.Struct, frozen=True):
     test: dict[str, Any]
     found_by: str
     planted: str = ""
-    """A bug of benchmarks/planted_bugs.py, whose service is the system."""
+    """A bug of benchmarks/detection/planted_bugs.py, whose service is the system."""
     whole: bool = False
     """Whether the plan also keeps the faults that the failure does not need."""
     plan: Plan | None = None
@@ -126,5 +126,5 @@ def _without_defaults(value: Any) -> Any:
 
 
 if __name__ == "__main__":
-    sys.path.append(str(FILE.parents[2] / "benchmarks"))
+    sys.path.append(str(FILE.parents[2] / "benchmarks" / "detection"))
     main(sys.argv[1:])

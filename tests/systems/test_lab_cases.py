@@ -1,6 +1,6 @@
 """The bundled systems pass the cases of their labs, and each planted bug fails one.
 
-`python benchmarks/labs.py bugs` records the case and the seed for each bug.
+`python benchmarks/detection/labs.py bugs` records the case and the seed for each bug.
 """
 
 import json

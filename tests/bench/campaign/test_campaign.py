@@ -13,7 +13,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.errors import UsageError
 
-HUNTS = Path(__file__).parents[3] / "benchmarks" / "hunts"
+HUNTS = Path(__file__).parents[3] / "benchmarks" / "databases" / "hunts"
 
 
 @pytest.fixture(autouse=True)

@@ -23,7 +23,7 @@ from splitbrain.nemesis.planning.scenarios import DENSE
 from splitbrain.support.units import MILLISECOND
 
 ROOT = Path(__file__).parents[3]
-SERVICE = str(ROOT / "benchmarks" / "correct_services" / "viewstamped.py")
+SERVICE = str(ROOT / "benchmarks" / "detection" / "correct_services" / "viewstamped.py")
 PROGRAM = shlex.join([sys.executable, "-S", str(ROOT / "tests/bench/runtimes/maelstrom/maelstrom_nodes/quorum.py")])
 with_seeds = pytest.mark.parametrize(
     "seeds", [range(1), pytest.param(range(1, 10), marks=pytest.mark.long)], ids=["first seed", "other seeds"]

@@ -26,7 +26,7 @@ from splitbrain.systems.system import FaultModel
 
 SLOW = "slow_raft:system"
 SERVERS = ("s1", "s2", "s3")
-BENCHMARKS = Path(__file__).parents[3] / "benchmarks"
+BENCHMARKS = Path(__file__).parents[3] / "benchmarks" / "detection"
 
 
 def seeds_with_scenarios(system, count):

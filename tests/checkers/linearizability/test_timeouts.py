@@ -6,7 +6,7 @@ from functools import cache
 from random import Random
 
 import pytest
-from checking import stale_replica
+from checker_suite import stale_replica
 
 from splitbrain import History
 from splitbrain.checkers.linearizability.engines import kernel, timeouts

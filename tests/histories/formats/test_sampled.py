@@ -6,8 +6,8 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from checking import notations
-from checking.clients import Load, records
+from checker_suite import notations
+from checker_suite.clients import Load, records
 from notations import written
 
 import splitbrain

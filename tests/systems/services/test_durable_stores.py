@@ -42,7 +42,7 @@ def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monk
 @pytest.mark.slow
 def test_a_run_leaves_no_database_of_a_service_open(tmp_path: Path) -> None:
     """A series would otherwise run out of file descriptors. The process is a new one, without those of other tests."""
-    service = Path(__file__).parents[3] / "benchmarks" / "correct_services" / "chain.py"
+    service = Path(__file__).parents[3] / "benchmarks" / "detection" / "correct_services" / "chain.py"
     program = f"""
 import pathlib, splitbrain
 print(splitbrain.run({str(service)!r}, seed=1, operations=10, faults="none").grade)
@@ -55,7 +55,7 @@ print(*(link.resolve().name for link in pathlib.Path("/proc/self/fd").iterdir())
 
 @pytest.mark.slow
 def test_python_exits_cleanly_while_a_service_has_sqlite_open(tmp_path: Path) -> None:
-    service = Path(__file__).parents[3] / "benchmarks" / "correct_services" / "chain.py"
+    service = Path(__file__).parents[3] / "benchmarks" / "detection" / "correct_services" / "chain.py"
     program = f"import splitbrain; splitbrain.run({str(service)!r}, seed=1, operations=10, faults='none')"
     done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")

@@ -1,0 +1,83 @@
+"""Searches one system for some CPU seconds, and prints the result as a row of a table.
+
+    python benchmarks/databases/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o
+    NAME=VALUE]...
+        [--binary PROGRAM=PATH]... [--faults NAMES]
+
+A server gets the aimed runs and walks of `splitbrain run --until-failure`, and a compose file all runs. The search goes
+on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
+With `--faults`, runs with drawn faults take part too, because only these have faults such as `corruption`.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import nullcontext
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import click
+from known_bugs import adopt_orphans, cpu_seconds
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.campaign.execution.job import Job
+from splitbrain.bench.campaign.execution.loop import work_off
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.pool import Pool
+from splitbrain.bench.campaign.execution.row import NOT_STARTED, ResultRow
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.reports.metrics.crash_points import SiteCoverage
+
+
+def search(test: Test, limit: float, runs: Path) -> Iterator[ResultRow]:
+    plan, end = CampaignPlan(tests=(Job(test=test),)), cpu_seconds() + limit
+    with TemporaryDirectory() as table:
+        draws = test.system.endswith(".yaml") or test.faults != "swarm"
+        jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "walk", "drawn") if draws else ("aimed", "walk"))
+        for number in count():
+            job = jobs.planned(plan.job(number))
+            row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
+            jobs.tell(row)
+            yield row
+            if row.grade in (NOT_STARTED, "interrupted") or cpu_seconds() >= end:
+                return
+
+
+def in_a_worker(job: Job) -> ResultRow:
+    """As in a campaign, a run that does not end is `timed out`. The worker's CPU time counts once it has ended."""
+    rows: list[ResultRow] = []
+    with Pool(1, forking=nullcontext) as pool:
+        work_off([job], pool, rows.append, more=lambda: True)
+    return rows[0]
+
+
+@click.command(help=__doc__)
+@click.argument("system")
+@click.option("--limit", default=60.0, help="CPU seconds after which no run begins.")
+@click.option("--seed", default=1, help="The first seed.")
+@click.option("--servers", type=int)
+@click.option("--workload")
+@click.option("--faults")
+@click.option("-o", "options", multiple=True, help="A setting of the system.")
+@click.option("--binary", "binaries", multiple=True, help="Where a program of the system is.")
+@click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are kept.")
+def main(system: str, limit: float, runs_dir: Path, **given: Any) -> None:
+    for name in ("options", "binaries"):
+        given[name] = dict(pair.split("=", 1) for pair in given[name])
+    test = Test(system, world="simulated", **{name: value for name, value in given.items() if value})
+    adopt_orphans()
+    before, grades, sites = cpu_seconds(), Counter[str](), SiteCoverage()
+    for row in search(test, limit, runs_dir):
+        grades[row.grade] += 1
+        if row.sites:
+            sites.add(row.sites)
+        failure = "" if row.passed else f": {row.sentence} ({row.place or 'no place'}; {row.directory})"
+        click.echo(f"seed {row.seed}, after {cpu_seconds() - before:.0f} CPU s, {row.grade}{failure}", err=True)
+    runs = ", ".join(f"{number} {grade}" for grade, number in grades.items())
+    click.echo(f"| {system} | {cpu_seconds() - before:.0f} | {runs} | {len(sites.tried)} of {len(sites.seen)} |")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,149 @@
+"""Measures the default search of `splitbrain run --until-failure`, in CPU seconds.
+
+    PYTHONHASHSEED=0 python benchmarks/databases/search.py bugs SYSTEM... [--bug NAME]... [--limit 20] [--searches 1]
+    [--shrink] PYTHONHASHSEED=0 python benchmarks/databases/search.py correct SYSTEM... [--limit 300]
+
+`bugs` searches for each planted bug until a checker rejects the history. Invariants are off, and the search continues
+after a crash. Lost liveness counts only with `--liveness`. With `--invariants`, any failure counts, as it does for
+users. A system without planted bugs is searched as it is.
+`correct` searches with all checks until the limit, and prints every failure. Its exit code is 1 if there is one.
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Collection, Iterator
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple, get_args
+
+import click
+from known_bugs import adopt_orphans, cpu_seconds
+from msgspec.structs import replace
+
+from splitbrain import RunResult, Test
+from splitbrain.bench.campaign.execution.job import Job, carry_out
+from splitbrain.bench.campaign.execution.plan import CampaignPlan
+from splitbrain.bench.campaign.execution.row import ResultRow
+from splitbrain.bench.campaign.execution.search_jobs import SearchJobs
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.time_budget import TimeBudget
+from splitbrain.nemesis.selection import PLANNER
+from splitbrain.reports.model.failure import FailureKind, failures_of
+
+SEEDS_PER_SEARCH = 100_000
+SHRINK_SECONDS = 10
+
+
+class Run(NamedTuple):
+    """`seconds` is the CPU time from the start of the search to this run's verdict."""
+
+    result: RunResult
+    strategy: str
+    seconds: float
+
+
+def search(test: Test, limit: float) -> Iterator[Run]:
+    """The runs of one search that reach their verdict within the limit. It starts with an empty crash-point table."""
+    plan, began = CampaignPlan(tests=(Job(test=test),)), cpu_seconds()
+    with TemporaryDirectory() as table:
+        jobs = SearchJobs(plan.tests, Path(table))
+        for number in count():
+            row, result, decided = timed(jobs.planned(plan.job(number)))
+            if decided - began > limit:
+                return
+            jobs.tell(row)
+            yield Run(result, row.effort.kind if row.effort else "drawn", decided - began)
+
+
+def timed(job: Job) -> tuple[ResultRow, RunResult, float]:
+    """Run a job. The time is that of its verdict, before the reruns that localize a failure."""
+    results, failed_at = list[RunResult](), list[float]()
+    row = carry_out(job, tell=results.append, early=lambda _: failed_at.append(cpu_seconds()))
+    if not results or results[0].was_stopped:
+        raise click.ClickException(row.sentence)
+    return row, results[0], failed_at[0] if row.found_by and failed_at else cpu_seconds()
+
+
+def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) -> bool:
+    """Print the outcome of one search, and return whether it found a failure of a wanted kind."""
+    label, others = f"{Path(test.system).name} {test.bug or ''} from seed {test.seed}", Counter[str]()
+    for result, strategy, seconds in search(test, limit):
+        if failure := next((each for each in failures_of(result) if each.kind in wanted), None):
+            shrunk = f", shrunk to {shrunk_size(result)} operations" if shrinks else ""
+            click.echo(f"{label}: {seconds:.1f} s, {failure.key} ({strategy}, seed {result.test.seed}){shrunk}")
+            return True
+        others.update(result.found_by)
+    click.echo(f"{label}: MISSED; other failures: {dict(others)}")
+    return False
+
+
+def shrunk_size(result: RunResult) -> int:
+    smallest = shrink(result, Investigation(TimeBudget(SHRINK_SECONDS))).result
+    return len((result if smallest is None else smallest).history)
+
+
+@click.group(help=__doc__)
+def main() -> None:
+    adopt_orphans()
+
+
+@main.command()
+@click.argument("systems", nargs=-1, required=True)
+@click.option("--bug", "names", multiple=True, help="Default: all planted bugs.")
+@click.option("-o", "options", multiple=True, help="A system option, as NAME=VALUE.")
+@click.option("--limit", default=20.0, help="CPU seconds per search.")
+@click.option("--searches", default=1, help="Searches per bug.")
+@click.option("--seed", default=1, help="The first seed.")
+@click.option("--liveness", is_flag=True, help="Also count lost liveness.")
+@click.option("--invariants", is_flag=True, help="Count any failure, including broken invariants and crashes.")
+@click.option("--planner", default=PLANNER, help="The planner version.")
+@click.option("--shrink", "shrinks", is_flag=True, help=f"Shrink each failure for {SHRINK_SECONDS} CPU seconds.")
+def bugs(
+    systems: tuple[str, ...],
+    names: tuple[str, ...],
+    options: tuple[str, ...],
+    limit: float,
+    searches: int,
+    seed: int,
+    liveness: bool,
+    invariants: bool,
+    planner: int,
+    shrinks: bool,
+) -> None:
+    visible = ("answer", "liveness") if liveness else ("answer",)
+    wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
+    settings = dict(option.split("=", 1) for option in options)
+    tests = [
+        Test(system, bug=bug, options=settings, world="simulated", goal=goal, planner=planner)
+        for system in systems
+        for bug in names or catalogue.system(system).bugs or [None]
+    ]
+    seeds = range(seed, seed + searches * SEEDS_PER_SEARCH, SEEDS_PER_SEARCH)
+    found = [find(replace(test, seed=first), limit, wanted, shrinks=shrinks) for test in tests for first in seeds]
+    click.echo(f"{sum(found)} of {len(found)} searches found their bug within {limit:g} CPU seconds")
+
+
+@main.command()
+@click.argument("systems", nargs=-1, required=True)
+@click.option("--limit", default=300.0, help="CPU seconds per system.")
+@click.option("--seed", default=1, help="The first seed.")
+def correct(systems: tuple[str, ...], limit: float, seed: int) -> None:
+    has_failed = False
+    for system in systems:
+        verdicts, strategies = Counter[str](), Counter[str]()
+        for result, strategy, _ in search(Test(system, world="simulated", seed=seed), limit):
+            verdicts[result.grade] += 1
+            strategies[strategy] += 1
+            if result.found_by:
+                has_failed = True
+                click.echo(f"{system}, seed {result.test.seed} ({strategy}): {result.record.sentence}")
+                click.echo(f"    {result.test!r}")
+        click.echo(f"{system}, {limit:g} CPU seconds: {dict(verdicts)}, {dict(strategies)}")
+    sys.exit(has_failed)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,56 @@
+"""One beanstalkd that syncs each write (`-f0`). Its log files have 4 kB in place of 10 MB, so it compacts them often.
+
+splitbrain run benchmarks/databases/servers/beanstalkd.py --world simulated --until-failure
+"""
+
+from splitbrain import Database, Invocation, Refused, Site, Unknown, Value, external
+
+
+class Client:
+    def __init__(self, site: Site) -> None:
+        with site.connect() as link:
+            self.stream = link.makefile("rwb")
+
+    def invoke(self, op: Invocation) -> Value:
+        if op.f == "enqueue":
+            self.ask(f"put 0 0 5 {len(str(op.input))}\r\n{op.input}", "INSERTED")
+            return None
+        if op.f != "dequeue":
+            return tuple(iter(self.take, None))
+        if (element := self.take()) is None:
+            raise Refused("empty")
+        return element
+
+    def take(self) -> Value:
+        """The number in the next job. A damaged job gives a text, which nobody has enqueued."""
+        answer = self.ask("reserve-with-timeout 0", "RESERVED", "TIMED_OUT")
+        if answer == ["TIMED_OUT"]:
+            return None
+        body = self.stream.read(int(answer[2]) + 2)[:-2]
+        self.ask(f"delete {answer[1]}", "DELETED")
+        return int(body) if body.isdigit() else repr(body)
+
+    def ask(self, request: str, *expected: str) -> list[str]:
+        self.stream.write(f"{request}\r\n".encode())
+        self.stream.flush()
+        answer = self.stream.readline().decode().split() or ["the server has closed the connection"]
+        if answer[0] not in expected:
+            raise Unknown(" ".join(answer))
+        return answer
+
+    def close(self) -> None:
+        self.stream.close()
+
+
+class Beanstalkd(Database):
+    programs = ("beanstalkd",)
+    ports = (11300,)
+
+    def commands(self, site: Site) -> list[list[str]]:
+        return [[site.binary("beanstalkd"), "-l", site.address, "-b", ".", "-f0", "-s", "4096", "-z", "200"]]
+
+    def connect(self, site: Site) -> Client:
+        return Client(site)
+
+
+system = external("beanstalkd", "one beanstalkd", Beanstalkd(), workloads=("queue",), servers=1)

@@ -1,0 +1,113 @@
+"""How quickly failures of simulated servers shrink: a row for each run directory.
+
+    python benchmarks/diagnosis/shrinking_servers.py [--seconds N] RUN_DIRECTORY...
+
+Start it in the folder in which the runs were recorded. Times are CPU seconds of all processes, without the repeat of
+the recorded run. The search has the limit of `--seconds`, as with `--shrink-time`.
+
+    under 10    when the run first had fewer than 10 operations
+    start       the share of the time in which trials started their servers
+    prefix      the same, with all that they did before they first differed from the smallest test so far
+    equal       how many repeats of the smallest run had the same log of events and the same cause
+"""
+
+import argparse
+from math import inf
+from pathlib import Path
+from unittest.mock import patch
+
+from splitbrain import Budget, Test, run
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.run import Recording, RunResult
+from splitbrain.bench.runner.main_loop import Progress
+from splitbrain.bench.shrinking import workers
+from splitbrain.bench.shrinking.shrinker import shrink
+from splitbrain.bench.storage.run_directory import read_plan, read_recorded
+from splitbrain.bench.time_budget import TimeBudget, living_time
+from splitbrain.reports.model.failure import cause
+from splitbrain.support.processor_time import processor_time
+
+REPEATS = 3
+HEADING = "| run | operations | faults | under 10 | CPU s | trials | start | prefix | equal |"
+
+
+class Meter:
+    """Runs the trials of a search, and adds up where their CPU time goes."""
+
+    def __init__(self) -> None:
+        self.start = self.prefix = 0.0
+        self.under_ten = inf
+        self._begun = processor_time()
+        self._smallest: RunResult | None = None
+
+    def spent(self) -> float:
+        return processor_time() - self._begun
+
+    def tell(self, smaller: RunResult) -> None:
+        self._smallest = smaller
+        if len(smaller.history) < 10:
+            self.under_ten = min(self.under_ten, self.spent())
+
+    def trial(self, test: Test, progress: workers.Watcher, budget: Budget) -> RunResult:
+        begun, differs = living_time(), first_difference(self._smallest, test)
+        marks: dict[str, float] = {}
+
+        def mark(at: Progress) -> None:
+            progress(at)
+            for name, is_over in (("start", True), ("prefix", at.now >= differs or at.phase == "judging")):
+                if at.phase != "starting" and is_over and name not in marks:
+                    marks[name] = living_time() - begun
+
+        result = run(test, budget=budget, progress=mark)
+        self.start += marks["start"]
+        self.prefix += marks["prefix"]
+        return result
+
+
+def row(directory: Path, seconds: float) -> str:
+    recorded = run(read_recorded(directory).test, recording=Recording(read_plan(directory), ""))
+    if not recorded.found_by:
+        return f"| {directory} | does not fail any more |"
+    meter = Meter()
+
+    with patch.object(workers, "run", meter.trial):
+        shrunk = shrink(recorded, Investigation(TimeBudget(seconds)), tell=meter.tell)
+    spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
+    repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
+    equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)
+    cells = (
+        f"{recorded.test.system}: {cause(recorded)}",
+        f"{len(recorded.history):,} → {len(small.history):,}",
+        f"{recorded.record.faults_begun} → {small.record.faults_begun}",
+        "never" if meter.under_ten == inf else f"{meter.under_ten:.0f}",
+        f"{spent:.0f}{'' if shrunk.finished else ', stopped'}",
+        str(shrunk.runs),
+        f"{meter.start / spent:.0%}",
+        f"{meter.prefix / spent:.0%}",
+        f"{equal} of {REPEATS}",
+    )
+    return f"| {' | '.join(cells)} |"
+
+
+def first_difference(smallest: RunResult | None, test: Test) -> int:
+    """The time of the world's clock until which the test does the same as the smallest run (nanoseconds)."""
+    if smallest is None or (smallest.test.seed, smallest.test.clients) != (test.seed, test.clients):
+        return 0
+    other = smallest.test
+    requests = (each.at for each in {*other.requests} ^ {*test.requests} if each.at is not None)
+    faults = (each.begins for each in {*other.schedule} ^ {*test.schedule})
+    return smallest.record.started_at + min((*requests, *faults, other.time, test.time))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("directories", nargs="+", type=Path, metavar="RUN_DIRECTORY")
+    parser.add_argument("--seconds", type=float, default=inf)
+    arguments = parser.parse_args()
+    print(HEADING)  # noqa: T201
+    for directory in arguments.directories:
+        print(row(directory, arguments.seconds), flush=True)  # noqa: T201
+
+
+if __name__ == "__main__":
+    main()

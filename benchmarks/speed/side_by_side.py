@@ -1,0 +1,87 @@
+"""The CPU time and the memory of simulated runs, beside those of another version of Splitbrain.
+
+    python benchmarks/speed/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--planner 4] [--repeats 0]
+    [SYSTEM...]
+
+OTHER_PYTHON is the Python of an environment with the other version. The two versions take short turns, and each run is
+a new process. Its CPU seconds and its memory include the tracer, the servers and the clients.
+
+The system `tutorial` is the tutorial's server with 3,000 operations and no faults, and `short` has 20 operations. These
+two run as commands, so they also write their reports.
+
+Versions may draw other faults for a seed. With the `--planner` of the older one, both get the same.
+With `--repeats`, this version runs each seed so many more times, and the last column counts the equal runs.
+"""
+
+import json
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from statistics import geometric_mean
+
+import click
+from turns import Command, in_turns
+
+SYSTEMS = ("etcd", "redis", "nats", "postgres")
+OF_TUTORIAL = {"tutorial": "--operations 3000 --clients 5 --keys 5 --rate 500 --time 100s", "short": "--operations 20"}
+PROGRAM = """
+import json, sys, splitbrain
+result = splitbrain.run(world="simulated", rate=50, **json.loads(sys.argv[1]))
+print(f"{len(result.history)} operations, {result.record.faults_begun} faults, hash {result.record.event_log[:8]}")
+"""
+
+
+def command_of(python: str, system: str, options: dict[str, object]) -> list[str]:
+    if system not in OF_TUTORIAL:
+        return ["env", "PYTHONHASHSEED=0", python, "-P", "-c", PROGRAM, json.dumps({"system": system, **options})]
+    flags = [*(f"--{name}={value}" for name, value in options.items()), *OF_TUTORIAL[system].split()]
+    return [python, "-m", "splitbrain", "run", "kv/kv.py", "--faults=none", "-v", *flags]
+
+
+def work_of(run: Command, folder: Path) -> str:
+    """Says what the run has done. The text ends with the hash of its packets."""
+    lines = run.output.splitlines()
+    reports = [line.removeprefix("Report: ") for line in lines if line.startswith("Report: ")]
+    if not reports:
+        return lines[-1]
+    results = json.loads((folder / reports[0]).with_name("results.json").read_text())
+    return f"hash {results['record']['event_log'][:8]}"
+
+
+def compare(other: str, system: str, options: dict[str, object], repeats: int, folder: Path) -> float:
+    """Print a row, and return its ratio."""
+    own = command_of(sys.executable, system, options)
+    before, after = in_turns([command_of(other, system, options), own], folder)
+    cells = [f"{run.cpu:.2f} s, {run.megabytes:.0f} MB, {work_of(run, folder)}" for run in (before, after)]
+    work, ratio = work_of(after, folder), before.cpu / after.cpu
+    equal = sum(work_of(in_turns([own], folder)[0], folder) == work for _ in range(repeats))
+    click.echo(f"| {system} | {options['seed']} | {' | '.join(cells)} | {ratio:.2f} | {equal} of {repeats} |")
+    return ratio
+
+
+@click.command(help=__doc__)
+@click.option("--seeds", default=1, type=click.IntRange(1), help="The number of seeds for each system.")
+@click.option("--time", help="The length of the fault phase. [default: that of a run]")
+@click.option("--planner", type=click.IntRange(1), help="The planner of both versions. [default: each its own]")
+@click.option("--repeats", default=0, type=click.IntRange(0), help="The number of repeats of each run.")
+@click.argument("other", type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path))
+@click.argument("systems", nargs=-1)
+def main(seeds: int, repeats: int, other: Path, systems: tuple[str, ...], **options: object) -> None:
+    given = {name: value for name, value in options.items() if value is not None}
+    click.echo("| system | seed | other version | this version | times as fast | equal repeats |\n" + "|---" * 6 + "|")
+    with tempfile.TemporaryDirectory() as folder:
+        if OF_TUTORIAL.keys() & systems:
+            new = [other.absolute(), "-m", "splitbrain", "new", "kv", "--kind", "c"]
+            subprocess.run(new, cwd=folder, check=True, capture_output=True)
+            subprocess.run(["cc", "-g", "-pthread", "-o", "kv/kvd", "kv/kvd.c"], cwd=folder, check=True)
+        ratios = [
+            compare(str(other.absolute()), system, {**given, "seed": seed}, repeats, Path(folder))
+            for system in systems or SYSTEMS
+            for seed in range(1, seeds + 1)
+        ]
+    click.echo(f"\ngeometric mean: {geometric_mean(ratios):.2f} times as fast")
+
+
+if __name__ == "__main__":
+    main()
