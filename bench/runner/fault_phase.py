@@ -25,7 +25,7 @@ from .controllers.plan_clock import NEVER, PlanClock
 from .controllers.scenario import ScenarioController
 from .former_triggers import with_former_triggers
 from .plan_kind import plan_kind
-from .preparation import deploy
+from .prepared_run import deploy
 from .requests.backoff import Backoff
 from .requests.key_guard import FreeKeys, GuardReads, KeyGuard
 from .requests.pending_reads import PendingReads

@@ -14,7 +14,7 @@ from ..checking.live_check import LiveChecker
 from ..runtimes.crash import crash_of, sentence_of
 from ..runtimes.file_limit import OUT_OF_FILES, out_of_files
 from ..runtimes.runtime import Runtime
-from .preparation import PreparedRun
+from .prepared_run import PreparedRun
 from .runner import Runner
 
 BY_USER: Final = "the run was interrupted"

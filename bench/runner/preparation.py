@@ -2,13 +2,11 @@
 
 import os
 from collections.abc import Collection
-from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 
 import msgspec
 
-from splitbrain.errors import ContractError, UsageError
+from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import OF_APPLICATIONS
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
@@ -20,7 +18,7 @@ from splitbrain.systems.groups import defines, tells_roles
 from splitbrain.systems.system import Deployment, System
 
 from ..definition import catalogue
-from ..definition.test import TASK_ORDERS, Test
+from ..definition.test import Test
 from ..definition.workload import Workload
 from ..runtimes.capabilities import require_families, require_not_lacking, require_rejections, require_world
 from ..runtimes.kind import RuntimeKind
@@ -29,18 +27,8 @@ from ..runtimes.nodes.host import messages_of
 from ..runtimes.provenance import Provenance, commits_of
 from ..runtimes.registry import kind_of
 from .plan_kind import plan_kind
-
-
-@dataclass(frozen=True)
-class PreparedRun:
-    """All that a run needs before it starts."""
-
-    test: Test
-    system: System
-    workload: Workload
-    deployment: Deployment
-    plan: Plan
-    kind: RuntimeKind
+from .prepared_run import PreparedRun as PreparedRun
+from .prepared_run import deploy as deploy
 
 
 def prepare(
@@ -82,29 +70,6 @@ def resolve(test: Test) -> tuple[System, Workload]:
     """The system and workload that a test names. Raises UsageError for whatever does not exist or does not fit."""
     system, workload, _ = _resolved(test)
     return system, workload
-
-
-def deploy(system: System, test: Test) -> Deployment:
-    """The nodes of the test. Raises ContractError if the system does not give them."""
-    try:
-        deployment = system.deploy(test.servers, test.bug)
-    except Exception as error:
-        raise ContractError(f"{test.system}: deploy failed: {type(error).__name__}: {error}") from error
-    if not isinstance(deployment, Deployment):
-        raise ContractError(f"{test.system}: deploy returned a {type(deployment).__name__}, not a Deployment")
-    alone = next((name for name in deployment.servers if name not in deployment.groups), None)
-    if alone is not None:
-        raise ContractError(f"{test.system}: deploy returned no group for {alone}: add it to `groups`")
-    if test.task_order not in TASK_ORDERS:
-        raise UsageError(f"task_order must be {' or '.join(TASK_ORDERS)}, not {test.task_order!r}")
-    if test.task_order == "fixed":
-        if deployment.platform is None:
-            raise UsageError("--task-order applies only to asyncio services in simulated mode: remove it")
-        deployment.platform.fix_task_order()
-    if deployment.platform is not None and ":" in test.workload:
-        deployment.platform.know_reads(catalogue.workload(test.workload).changes_nothing)
-    chosen = {name: value for name, value in test.options if name in deployment.client_options}
-    return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
 
 
 def scheduled(test: Test, deployment: Deployment) -> Test:
@@ -200,9 +165,9 @@ def _suite_length(test: Test, workload: Workload) -> int | None:
     alone = workload.measure_suite(test) if workload.measure_suite else None
     if alone is None:
         return None
-    from .suite_length import suite_length  # It prepares a test itself, and only applications need it.
+    from .suite_length import suite_length  # Only applications need it.
 
-    return suite_length(alone)
+    return suite_length(alone, prepare)
 
 
 def _parameters(

@@ -1,5 +1,6 @@
 """Measures how long an application's test suite takes without faults, so that faults can be planned within it."""
 
+from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 
@@ -11,17 +12,17 @@ from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop
 from .main_loop import EventRecorder, drive
 from .operation_times import narrowed
-from .preparation import prepare
+from .prepared_run import PreparedRun
 from .runner import Runner
 
 
-def suite_length(alone: Test) -> int:
+def suite_length(alone: Test, prepare: Callable[[Test], PreparedRun]) -> int:
     """The nanoseconds of the test's only operation, or 0 if it fails. Raises KeyboardInterrupt after Ctrl-C."""
-    return _measured(alone, Path.cwd(), tuple(hashes(alone).items()))
+    return _measured(alone, prepare, Path.cwd(), tuple(hashes(alone).items()))
 
 
 @lru_cache
-def _measured(test: Test, *files: object) -> int:
+def _measured(test: Test, prepare: Callable[[Test], PreparedRun], *files: object) -> int:
     """The files are arguments so that a changed suite is measured again."""
     prepared, events = prepare(test), EventRecorder(None, None)
     runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)

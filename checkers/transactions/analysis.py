@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.histories.transactions.columns import OK, UNORDERED, Transactions
@@ -33,6 +32,7 @@ from .levels import (
 )
 from .limits import TooLongError
 from .precedence import Graph
+from .violation import Violation
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly
@@ -47,29 +47,6 @@ EFFORT: Final = 20
 
 NO_TIMES: Final = array("i")
 NOTHING: Final = Edges(array("i"), array("i"))
-
-
-class Violation(Struct, frozen=True):
-    """Why a level is violated: a `problem` with one step, a `cycle` of transactions, or a `tangle`.
-
-    `missed` says for each transaction of the cycle whether it missed a write of the next; if empty, any edge will do.
-    With `by_visibility`, each transaction sees the one before it, and the last one misses a write of the first.
-    """
-
-    problem: tuple[Problem, int, int] | None = None
-    cycle: tuple[int, ...] = ()
-    missed: tuple[bool, ...] = ()
-    by_visibility: bool = False
-    ways: Mapping[tuple[int, int], tuple[int, ...]] = {}
-    """For each inferred edge (a, b) of the cycle, the path that proves it.
-
-    If a missed a write of b, the path leads from the writer that a read to b. Else it leads from a to a reader of b.
-    """
-    tangle: tuple[int, ...] = ()
-    level: str = ""
-    """A tangle is a set of transactions that violates this level in every order of its writes."""
-    anomaly: "Anomaly | None" = None
-    """The anomaly, if the search has named it itself."""
 
 
 class IsolationAnalysis:

@@ -29,8 +29,8 @@ from splitbrain.histories.transactions.open_reads import Impossible
 from splitbrain.histories.transactions.problems import COMMON_NAMES, NAMES, Problem
 
 from ..models.values import canonical, same
-from .analysis import Violation
 from .versions import rank
+from .violation import Violation
 
 WW: Final = "ww"
 WR: Final = "wr"

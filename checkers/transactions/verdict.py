@@ -12,7 +12,7 @@ from splitbrain.histories.transactions.problems import Problem
 
 from ..anomaly_names import anomaly_name
 from ..verdict import Validity
-from .analysis import SMALL, IsolationAnalysis, Violation
+from .analysis import SMALL, IsolationAnalysis
 from .levels import (
     EVERY,
     LEVELS,
@@ -27,6 +27,7 @@ from .levels import (
     weakest,
 )
 from .steps import orders_only
+from .violation import Violation
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly, Reason

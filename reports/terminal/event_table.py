@@ -11,7 +11,7 @@ from splitbrain.support.units import MILLISECOND
 from ..events.rows import Cells
 from ..formatting.text import printable, truncate_text
 from ..model.trace_summary import TableRow, TraceSummary
-from .verbose import Line
+from .line import Line
 
 WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""

@@ -1,9 +1,7 @@
 """Builds the lines that the terminal shows of one run, each with a tone."""
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Final, Literal
-
-from msgspec import Struct
+from typing import TYPE_CHECKING, Final
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -13,6 +11,8 @@ from splitbrain.nemesis.display import format_fault_detail
 from ..formatting.labels import fault_name, shown_facts, verdict_label, verdict_name
 from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
 from ..formatting.times import TimeFormat
+from .line import Line as Line
+from .line import Tone as Tone
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from ..model.checked_run import CheckedRun
     from ..model.record import RunRecord, Size
     from ..model.violation import Violation
-
-Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
 
 TONES: Final[dict[str, Tone]] = {"valid": "good", "invalid": "bad", "crashed": "bad"}
 """The tone of a grade; all others are `unsure`."""
@@ -41,14 +39,6 @@ MOST_EVIDENCE: Final = 5
 
 MOST_FAULTS: Final = 20
 """How many faults are listed in the terminal; the page has them all."""
-
-
-class Line(Struct, frozen=True):
-    """One line of text and how it should look. `verdict` marks the line that sums up a command."""
-
-    text: str
-    tone: Tone = "plain"
-    verdict: bool = False
 
 
 def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
