@@ -3,8 +3,7 @@
 from collections.abc import Iterator
 
 from splitbrain.nemesis.display import format_fault_detail
-from splitbrain.nemesis.family import FAMILIES
-from splitbrain.nemesis.fault import Trigger
+from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.nemesis.selection import NONE, SWARM, families_named
 from splitbrain.reports.model.caveat import Caveat
 
@@ -35,15 +34,32 @@ def _unfired_in_schedule(run: RunMetrics) -> Iterator[str]:
 
 
 def _unfired_types(run: RunMetrics) -> str:
-    """Check the names in --faults. A pattern such as `leaders` is skipped, because faults do not record theirs."""
-    fired = {effect.family for effect in run.played.effects if effect.started is not None}
+    """Check the fault types and patterns in --faults."""
+    outcomes = zip(run.played.faults, run.played.effects, strict=True)
+    fired = {name for fault, effect in outcomes if effect.started is not None for name in _names_of(fault, effect)}
     names = [name for name in map(str.strip, run.test.faults.split(",")) if name not in (SWARM, NONE)]
     unfired = []
     for name in names:
-        families = FAMILIES.keys() & families_named(name, run.system.fault_model)
+        families = families_named(name, run.system.fault_model)
         if families and fired.isdisjoint(families):
             unfired.append(name)
     return f"--faults {','.join(unfired)} never fired: try more seeds or a longer run" if unfired else ""
+
+
+def _names_of(fault: Fault, effect: Effect) -> list[str]:
+    """Return the fault's type, and the patterns that generate faults of its form. Faults do not record a pattern."""
+    trigger = fault.at if isinstance(fault.at, Trigger) else None
+    patterns = {
+        "moving": fault.family == "partition",
+        "leaders": trigger is not None and trigger.node == "primaries",
+        "replies": fault.shape == "replies",
+        "late": fault.family == "messages.hold",
+        "kinds": bool(fault.type),
+        "late-answers": fault.family == "links.hold",
+        "between-writes": trigger is not None and trigger.moment == "writes",
+        "away": trigger is not None and trigger.moment == "served",
+    }
+    return [effect.family, *(name for name, matches in patterns.items() if matches)]
 
 
 def _weakened_in_schedule(run: RunMetrics) -> str:

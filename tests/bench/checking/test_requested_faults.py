@@ -46,3 +46,14 @@ def test_a_named_fault_type_gets_a_warning_exactly_if_it_never_fired():
         assert any("never fired" in text for text in record.warnings) != has_all
         seen.add(has_all)
     assert seen == {True, False}
+
+
+@pytest.mark.parametrize("pattern", ["moving", "leaders", "replies", "late", "kinds", "between-writes", "away"])
+def test_a_pattern_gets_a_warning_exactly_if_it_never_fired(pattern):
+    record = run("raft", seed=1, faults=pattern).record
+    assert any("never fired" in text for text in record.warnings) == (record.faults_begun == 0)
+
+
+def test_another_fault_does_not_hide_a_pattern_that_never_fired():
+    record = run("ping_pong", seed=1, faults="between-writes,partition").record  # It never writes to disk.
+    assert any("--faults between-writes never fired" in text for text in record.warnings)
