@@ -266,7 +266,7 @@ def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2000, "results.jsonl")])
+@pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (2500, "results.jsonl")])
 def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     arguments = ["campaign", "ping_pong", "--seeds", "4", "--processes", "1", *bug]

@@ -52,7 +52,7 @@ def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> Non
     class Flags:
         hash_randomization = 1
 
-    monkeypatch.setattr(sys, "flags", Flags)
+    monkeypatch.setattr(sys.modules[replay_guarantee.__module__], "sys", types.SimpleNamespace(flags=Flags))
     assert replay_guarantee(Test(system="raft", workload="register", seed=1), equal=True) == "replays it exactly"
     own = Test(system="mine:system", workload="register", seed=1, servers=3)
     assert "unless a node depends on set iteration order" in replay_guarantee(own, equal=True)
