@@ -1,4 +1,4 @@
-"""Findings about single values, such as an element that was lost, and the verdict that they make together."""
+"""Builds a verdict from anomalies that concern single values, such as a lost element."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -10,15 +10,15 @@ from .models.values import format_model_value
 from .verdict import Validity, Verdict
 
 SHOWN = 5
-"""How many findings of a kind are named in a reason; details hold all."""
+"""Maximum number of values per anomaly in a verdict's reason. The details list all of them."""
 
 KINDS = 3
-"""How many kinds are named there."""
+"""Maximum number of anomaly types in a verdict's reason."""
 
 
 @dataclass(frozen=True)
 class ValueAnomaly:
-    """What is wrong with a value, by name, and the operations that show it."""
+    """An anomaly's name, the affected value, and the operations that demonstrate it."""
 
     anomaly: str
     value: Value
@@ -26,16 +26,16 @@ class ValueAnomaly:
 
 
 def about(anomaly: str, operation: Operation) -> dict[str, object]:
-    """The details of a verdict that one operation decides."""
+    """Return the verdict details for an anomaly that a single operation demonstrates."""
     return {"findings": [{"anomaly": anomaly, "value": operation.output, "operations": [operation.index]}]}
 
 
 def no_lists(operations: Iterable[Operation], f: str) -> list[ValueAnomaly]:
-    """Answers that should be lists, and are none: nobody knows what they hold. (Null is an empty one.)"""
-    answered = (each for each in operations if each.f == f and each.outcome == "ok" and each.output is not None)
+    """Return an anomaly for each successful `f` operation whose output is not a list. Null counts as an empty list."""
+    with_output = (each for each in operations if each.f == f and each.outcome == "ok" and each.output is not None)
     return [
         ValueAnomaly(f"{f} answered no list", each.output, (each,))
-        for each in answered
+        for each in with_output
         if type(each.output) is not tuple
     ]
 
@@ -48,11 +48,14 @@ def verdict(
     unknown: str = "",
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
-    """Invalid if something is wrong; else `unknown` for that reason, if there is one; else valid, because `fine`."""
+    """Return an invalid verdict if `wrong` contains any anomalies.
+
+    Otherwise, the verdict is unknown if `unknown` gives a reason, and valid with the reason `fine` if it does not.
+    """
     by_name: dict[str, list[ValueAnomaly]] = {}
     for finding in wrong:
         by_name.setdefault(finding.anomaly, []).append(finding)
-    told = {
+    all_details = {
         **(details or {}),
         "findings": [
             {"anomaly": each.anomaly, "value": each.value, "operations": [one.index for one in _numbered(each)]}
@@ -64,14 +67,14 @@ def verdict(
         more = [f"and {len(kinds) - KINDS} more like these"] if len(kinds) > KINDS else []
         reason = "; ".join((*kinds[:KINDS], *more))
         summary = _summary(by_name[wrong[0].anomaly])
-        return Verdict(checker, Validity.INVALID, reason, details={**told, "first_finding": summary})
+        return Verdict(checker, Validity.INVALID, reason, details={**all_details, "first_finding": summary})
     if unknown:
-        return Verdict(checker, Validity.UNKNOWN, unknown, details=told)
-    return Verdict(checker, Validity.VALID, fine, details=told)
+        return Verdict(checker, Validity.UNKNOWN, unknown, details=all_details)
+    return Verdict(checker, Validity.VALID, fine, details=all_details)
 
 
 def _summary(findings: Sequence[ValueAnomaly]) -> str:
-    """Describe one anomaly for a headline. A number is called a value, so that nobody takes it for a count."""
+    """Describe one anomaly for a headline. An integer is prefixed with "the value", so it does not look like a count."""
     first, *others = findings
     value = f"the value {first.value}" if type(first.value) is int else format_model_value(first.value)
     more = f" and {len(others):,} other value{'s' if others[1:] else ''}" if others else ""
@@ -79,21 +82,21 @@ def _summary(findings: Sequence[ValueAnomaly]) -> str:
 
 
 def _named(findings: Sequence[ValueAnomaly]) -> str:
-    shown = ", ".join(_one(each) for each in findings[:SHOWN])
-    return shown if len(findings) <= SHOWN else f"{shown} and {len(findings) - SHOWN} more"
+    listing = ", ".join(_one(each) for each in findings[:SHOWN])
+    return listing if len(findings) <= SHOWN else f"{listing} and {len(findings) - SHOWN} more"
 
 
 def _one(finding: ValueAnomaly) -> str:
     numbered = _numbered(finding)
-    places = ", ".join(str(operation.index) for operation in numbered[:3])
-    several = "s" if len(numbered) > 1 else ""
+    indexes = ", ".join(str(operation.index) for operation in numbered[:3])
+    plural = "s" if len(numbered) > 1 else ""
     return (
-        f"{format_model_value(finding.value)} (operation{several} {places})"
-        if places
+        f"{format_model_value(finding.value)} (operation{plural} {indexes})"
+        if indexes
         else format_model_value(finding.value)
     )
 
 
 def _numbered(finding: ValueAnomaly) -> list[Operation]:
-    """The operations of the history. Others only stand for first values."""
+    """Return the finding's recorded operations, without the synthetic ones that set initial values."""
     return [each for each in finding.operations if each.index >= 0]

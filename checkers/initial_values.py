@@ -1,4 +1,4 @@
-"""Gives first values to checkers that have no model."""
+"""Supports initial values for checkers that have no model."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -17,22 +17,22 @@ from .transactions import EVERY
 from .verdict import Verdict
 
 _COLLECTIONS: Final = {"set-full": "add", "converged-set": "add", "total-queue": "enqueue"}
-"""Checkers whose first value is a list, each with the operation that puts an element in."""
+"""The checkers whose initial value is a list, each with the operation that inserts an element."""
 _COUNTERS: Final = ("counter", "converged-counter")
-"""Checkers whose first value is a sum."""
+"""The checkers whose initial value is a number."""
 
 
 def checker_with(checker: Checker, history: History) -> Checker:
-    """The checker for which objects hold `history.initial` at first. Raises UsageError if they cannot."""
+    """Adapt the checker so that objects start with `history.initial`. Raise UsageError if it cannot support that."""
     if checker.name in (*EVERY, "stats", "availability"):
-        return checker  # transactions are read with the first values of their history
+        return checker  # Transaction checkers read the initial values from the history.
     if checker.name not in (*_COLLECTIONS, *_COUNTERS):
         raise UsageError(f"the checker {checker.name} does not accept initial values")
     return _Filled(checker, tuple(_fillers(checker.name, history)))
 
 
 def _fillers(name: str, history: History) -> Iterator[Operation]:
-    """Operations before all others, which leave the first values. They have no number."""
+    """Yield synthetic operations that establish the initial values before the history begins. Their index is -1."""
     for key in history.by_key():
         value = first_of(history.initial, key)
         if name in _COUNTERS and type(value) is not int and value is not None:
@@ -43,7 +43,7 @@ def _fillers(name: str, history: History) -> Iterator[Operation]:
 
 
 class _Filled(Struct, frozen=True):
-    """A checker that sees the operations `first` before those of the history."""
+    """Wraps a checker, and prepends the operations in `first` to the history."""
 
     checker: Checker
     first: tuple[Operation, ...]

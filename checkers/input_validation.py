@@ -1,7 +1,7 @@
-"""The gate before all checkers. It refuses operations that a checker would misread or pass over, and counts the rest.
+"""Rejects operations that a checker would misread or skip, and counts the checked operations.
 
-A checker looks only at the operations and shapes that it expects. Without the gate it would find nothing wrong in a
-history of another kind, and call it valid.
+A checker examines only the operations and value shapes that it expects. Without this validation, it would find no
+violation in a history of a different workload, and report it as valid.
 """
 
 from collections import Counter
@@ -19,39 +19,40 @@ from .signatures import Signature, Signatures, signatures_of
 from .verdict import Validity, Verdict
 
 LEFT_OUT: Final = "none"
-"""The meaning, in `--f NAME=none`, of operations that the user leaves out."""
+"""The value in `--f NAME=none`, which ignores the operations with that name."""
 LONGEST: Final = 60
-"""How many characters of a value a message shows."""
+"""Maximum number of characters of a value in an error message."""
 
 
 def gated(
     checkers: Sequence[Checker], history: History, budget: Budget, *, requested: bool = False
 ) -> list[Iterator[Verdict]]:
-    """The stages of each checker. Each verdict has the number of operations judged, and none is valid without any.
+    """Validate the history, and return an iterator over each checker's verdicts (see `stages`).
 
-    Nor is any valid if the source of the history says that something is `unjudged`.
+    Each verdict records the number of checked operations. A valid verdict becomes unknown if that number is zero, or if
+    `history.source.unjudged` reports unchecked input.
 
-    Raises OperationError for the first operation that no checker knows, or whose input or output has another shape.
+    Raise OperationError for the first operation that no checker supports, or whose input or output has the wrong shape.
 
-    `requested` says that the workload of these checkers requested the operations, as in a run. Nothing is refused then.
-    An output of another shape is the system's fault and invalid, and operations that no checker knows are named.
+    `requested` means that the checkers' own workload generated the operations, as in a run. Then nothing is rejected: a
+    malformed output is a violation by the system, and unsupported operations are listed in the verdict's reason.
     """
     declared = [signatures_of(checker, history) for checker in checkers]
-    foreign = _foreign(declared, history)
-    if not requested and (error := _first_misfit(checkers, declared, history, foreign)):
+    unsupported = _foreign(declared, history)
+    if not requested and (error := _first_misfit(checkers, declared, history, unsupported)):
         raise error
-    passed_over = "".join(
-        f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in foreign.items()
+    unsupported_note = "".join(
+        f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in unsupported.items()
     )
-    judge = _of_run if requested else stages
+    run_checker = _of_run if requested else stages
     return [
-        _counted(judge(checker, history, budget), signatures, history, passed_over)
+        _counted(run_checker(checker, history, budget), signatures, history, unsupported_note)
         for checker, signatures in zip(checkers, declared, strict=True)
     ]
 
 
 def malformed_answer(checkers: Sequence[Checker], history: History, budget: Budget) -> AnswerError | None:
-    """The error for an answer that its kind of operation can never have, such as a number from a `cas`."""
+    """Return the error for a response that its operation can never have, such as a number from a `cas`, or None."""
     for checker in checkers:
         try:
             if error := _misshapen(checker, signatures_of(checker, history), history):
@@ -65,39 +66,39 @@ def malformed_answer(checkers: Sequence[Checker], history: History, budget: Budg
 
 
 def _foreign(declared: Sequence[Signatures | None], history: History) -> Counter[str]:
-    """How many operations of each name no checker knows. A failed operation had no effect, and does not count."""
-    found: Counter[str] = Counter()
+    """Count the operations that no checker supports, by name. Skip failed operations, which had no effect."""
+    counts: Counter[str] = Counter()
     for (f, outcome), count in history.counts.items():
         if outcome != "fail" and all(signatures is not None and f not in signatures for signatures in declared):
-            found[f] += count
-    return found
+            counts[f] += count
+    return counts
 
 
 def _first_misfit(
-    checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, foreign: Counter[str]
+    checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError | None:
     errors = [_misshapen(checker, each, history) for checker, each in zip(checkers, declared, strict=True)]
-    if foreign:
-        errors.append(_unknown(checkers, declared, history, foreign))
+    if unsupported:
+        errors.append(_unknown(checkers, declared, history, unsupported))
     return min(filter(None, errors), key=lambda error: error.operation, default=None)
 
 
 def _unknown(
-    checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, foreign: Counter[str]
+    checkers: Sequence[Checker], declared: Sequence[Signatures | None], history: History, unsupported: Counter[str]
 ) -> OperationError:
-    """The error for the first operation whose name no checker knows."""
-    first = next(each for each in history if each.f in foreign and each.outcome != "fail")
+    """Return the error for the first operation that no checker supports."""
+    first = next(each for each in history if each.f in unsupported and each.outcome != "fail")
     f, known = first.f, {f for signatures in declared for f in signatures or ()}
-    what = f"operation {first.index} is {'an' if f.startswith(tuple('aeio')) else 'a'} {f}"
-    has = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
+    problem = f"operation {first.index} is {'an' if f.startswith(tuple('aeio')) else 'a'} {f}"
+    supported = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
     advice = f"Choose another model or workload, or map it to a supported operation with --f {f}=NAME"
     if any(name in known for name, _ in history.counts):
         advice += f". If it neither reads nor changes state, ignore it with --f {f}={LEFT_OUT}"
-    return OperationError(f"{what}: {has}. {advice}", first.index)
+    return OperationError(f"{problem}: {supported}. {advice}", first.index)
 
 
 def _misshapen(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
-    """The error for the first operation whose input or output does not have the shape that the checker reads."""
+    """Return the error for the first operation whose input or output does not match its signature, or None."""
     shaped = {f: each for f, each in (signatures or {}).items() if each != Signature(judged=each.judged)}
     for operation in history if shaped else ():  # a long history in columns is not turned into objects without need
         if operation.f in shaped and (error := _misfit(checker, shaped[operation.f], operation)):
@@ -107,16 +108,16 @@ def _misshapen(checker: Checker, signatures: Signatures | None, history: History
 
 def _misfit(checker: Checker, signature: Signature, operation: Operation) -> OperationError | None:
     if not signature.input.fits(operation.input):
-        kind, part, shape, value = OperationError, "input", signature.input, operation.input
+        error_type, part, shape, value = OperationError, "input", signature.input, operation.input
     elif operation.outcome == "ok" and not signature.output.fits(operation.output):
-        kind, part, shape, value = AnswerError, "output", signature.output, operation.output
+        error_type, part, shape, value = AnswerError, "output", signature.output, operation.output
     else:
         check = signature.mismatch if operation.outcome == "ok" else None
-        why = check(operation.input, operation.output) if check else ""
-        return AnswerError(f"operation {operation.index}: {why}", operation.index) if why else None
-    shown = text if len(text := format_model_value(value)) <= LONGEST else f"{text[:LONGEST]}…"
+        mismatch = check(operation.input, operation.output) if check else ""
+        return AnswerError(f"operation {operation.index}: {mismatch}", operation.index) if mismatch else None
+    excerpt = text if len(text := format_model_value(value)) <= LONGEST else f"{text[:LONGEST]}…"
     expected = f"for {_title(checker)}, the {part} of {operation.f} must be {shape.words}"
-    return kind(f"operation {operation.index}: {expected}, not {shown}", operation.index)
+    return error_type(f"operation {operation.index}: {expected}, not {excerpt}", operation.index)
 
 
 def _title(checker: Checker) -> str:
@@ -125,7 +126,7 @@ def _title(checker: Checker) -> str:
 
 
 def _of_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
-    """The stages of a checker in a run, whose history must be kept and graded whatever it holds."""
+    """Yield a checker's verdicts in a run. Input errors become verdicts, so that the run is still saved and reported."""
     try:
         if error := _misshapen(checker, signatures_of(checker, history), history):
             raise error
@@ -138,19 +139,19 @@ def _of_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verd
 
 
 def _counted(
-    verdicts: Iterator[Verdict], signatures: Signatures | None, history: History, passed_over: str
+    verdicts: Iterator[Verdict], signatures: Signatures | None, history: History, unsupported_note: str
 ) -> Iterator[Verdict]:
     names = None if signatures is None else [f for f, each in signatures.items() if each.judged]
-    answered = sum(n for (f, outcome), n in history.counts.items() if outcome == "ok" and (names is None or f in names))
+    ok_count = sum(n for (f, outcome), n in history.counts.items() if outcome == "ok" and (names is None or f in names))
     for verdict in verdicts:
-        judged = answered if verdict.judged is None else verdict.judged
+        checked = ok_count if verdict.judged is None else verdict.judged
         if verdict.validity is not Validity.VALID:
-            yield replace(verdict, judged=judged)
-        elif unjudged := history.source.unjudged:
-            reason = f"no violation was found, but {unjudged}"
-            yield replace(verdict, judged=judged, validity=Validity.UNKNOWN, reason=reason)
-        elif judged:
-            yield replace(verdict, judged=judged, reason=verdict.reason + passed_over)
+            yield replace(verdict, judged=checked)
+        elif unchecked := history.source.unjudged:
+            reason = f"no violation was found, but {unchecked}"
+            yield replace(verdict, judged=checked, validity=Validity.UNKNOWN, reason=reason)
+        elif checked:
+            yield replace(verdict, judged=checked, reason=verdict.reason + unsupported_note)
         else:
-            reason = f"{verdict.checker} had no response to check{passed_over}"
+            reason = f"{verdict.checker} had no response to check{unsupported_note}"
             yield replace(verdict, judged=0, validity=Validity.UNKNOWN, reason=reason)

@@ -1,8 +1,18 @@
-"""Linearizability: whether every operation can be given one moment between its invocation and its completion.
+"""Checks linearizability: each operation must appear to take effect at one instant between its call and its return.
 
-One object at a time (checker.py), by the cheapest engine that applies (engines/choose.py). A linearization found is
-verified (verify.py) before it counts; what is not linearizable comes with evidence that proves it (counterexample/).
-While a run goes on, streaming.py follows it.
+Each object is checked separately (checker.py) by the cheapest applicable engine (engines/choose.py). Linearizations are
+verified independently (verify.py), and violations get a counterexample (counterexample/). streaming.py checks a run
+while it is in progress.
+
+Terms used throughout this package:
+
+- *Object*: a part of the history that can be checked independently, usually one key.
+- *Position*: an event's index in the history. `Operation.call` and `Operation.return_` are positions.
+- *Pending* operation: one without a return, such as a timeout. It may take effect at any time after its call, or never.
+- *Relevant* operations: all except failed operations and reads of unknown outcome (prepare.py).
+- *Mutator*: an operation that may change the state. A *blind write* does so without depending on the previous state.
+- *Configuration*: a search node, consisting of the linearized operations and the resulting model state.
+- *Culprit*: the operation at whose return the history stops being linearizable.
 """
 
 from .checker import judge, linearizable

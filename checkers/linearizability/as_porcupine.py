@@ -1,4 +1,4 @@
-"""Converts histories to the operations of porcupine-py, which stands alone and has a type of its own for them."""
+"""Converts histories to the operation type of porcupine-py, the standalone Porcupine port."""
 
 from splitbrain.histories.history import History
 
@@ -6,10 +6,9 @@ from .. import porcupine
 
 
 def operations(history: History) -> list[porcupine.Operation]:
-    """The operations as porcupine-py takes them, without those that certainly did not happen.
+    """Convert all operations except failed ones.
 
-    The input is `(f, key, input)`, the output what was answered; times are positions in the order of events. One of
-    unknown outcome never returns.
+    The input is `(f, key, input)`, and times are event positions. An operation of unknown outcome never returns.
     """
     return [
         porcupine.Operation(

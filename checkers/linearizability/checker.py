@@ -1,4 +1,13 @@
-"""The linearizability checker: judges each object by itself, and brings engines and evidence together."""
+"""The linearizability checker: runs the engines on each object, and then finds counterexamples.
+
+A check has up to five steps:
+
+1. Decide as many objects as possible directly from the history's columns (columnar_pass.py).
+2. Check each remaining object with a small budget.
+3. Look for small conflicts in the objects that are still undecided.
+4. If no object is invalid so far, spend the rest of the budget on the undecided ones.
+5. Report the verdict, and then find counterexamples for the earliest violations.
+"""
 
 from array import array
 from collections import Counter
@@ -34,22 +43,23 @@ from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
 
 REPORTED = 3
-"""How many of the objects that are not linearizable get evidence."""
+"""Maximum number of invalid objects that get a counterexample."""
 
 LOCATED = 64
-"""How many of them are searched for those that went wrong first."""
+"""Maximum number of invalid objects whose violations are located, in order to report the earliest ones."""
 
 PATIENCE = 2.0
 PATIENCE_PER_OPERATION = 1e-4
 PATIENCE_OF_BUDGET = 30
-"""The search for evidence may take so many seconds of work, or so many for each operation, or the budget divided by
-this, whichever is the most."""
+"""The counterexample search gets the largest of three time limits: `PATIENCE` seconds, `PATIENCE_PER_OPERATION` seconds
+per operation, and the time budget divided by `PATIENCE_OF_BUDGET`.
+"""
 
 LISTED = 1_000
-"""How many keys are listed one by one in the details of a verdict."""
+"""Maximum number of keys listed in a verdict's details."""
 
 SHOWN = 6
-"""How many operations of a conflict are named in its reason."""
+"""Maximum number of conflicting operations listed in a reason."""
 
 UNSETTLED = "no linearization was found, but a client's consecutive operations share a timestamp: record finer times"
 
@@ -67,20 +77,20 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
 
 
 def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[KeyVerdict, ...]:
-    """Judge each object by itself, in the order of first use.
+    """Return a verdict for each object, in order of first use.
 
-    Raises HistoryError for an operation that the model does not know, UsageError if the engine does not apply.
+    Raise HistoryError for an operation that the model does not support, and UsageError if the engine does not apply.
     """
-    *_, judgements = _judged(model, history, budget, engine)
-    return judgements
+    *_, verdicts = _judged(model, history, budget, engine)
+    return verdicts
 
 
 def _judged(model: Model, history: History, budget: Budget, engine: str | None) -> Iterator[tuple[KeyVerdict, ...]]:
-    """The judgements as soon as the verdict is certain; then, if an object is invalid, once more with evidence.
+    """Yield the per-key verdicts as soon as they are known. If one is invalid, yield them again with counterexamples.
 
-    The verdict comes first, since finding evidence may take longer, and people wait.
+    Finding counterexamples can take longer than the check, and should not delay the verdict.
     """
-    clock, begun = Deadline(budget), process_time()
+    clock, cpu_start = Deadline(budget), process_time()
     known = from_columns(model, history, clock) if engine is None else ColumnarResult()
     if known.is_all():
         with clock.stopped():
@@ -104,13 +114,17 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
     begin = history.span[0] if is_timed else None
 
     def judgements() -> tuple[KeyVerdict, ...]:
-        judged = {
+        verdicts = {
             key: KeyVerdict(
-                key, len(those), results[key], evidence.get(key), _reason(model, those, results[key], begin)
+                key,
+                len(key_operations),
+                results[key],
+                evidence.get(key),
+                _reason(model, key_operations, results[key], begin),
             )
-            for key, those in objects.items()
+            for key, key_operations in objects.items()
         }
-        return tuple([known.valid.get(key) or judged[key] for key in known.keys or judged])
+        return tuple([known.valid.get(key) or verdicts[key] for key in known.keys or verdicts])
 
     decided = judgements()
     if not known.is_all():
@@ -118,12 +132,12 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
         with without_collector():
-            _add_evidence(model, objects, present, results, evidence, clock, process_time() - begun)
+            _add_evidence(model, objects, present, results, evidence, clock, process_time() - cpu_start)
         yield judgements()
 
 
 _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=StopReason.TIME, engine="zones")
-"""The result for objects that there was no time to look at."""
+"""The result for objects that were not checked before the time limit."""
 
 
 def _first_look(
@@ -133,7 +147,7 @@ def _first_look(
     clock: Deadline,
     engine: str | None,
 ) -> dict[Value, EngineResult]:
-    """A first look at each object, so that a hard one does not hide that another is invalid."""
+    """Check each object with a small budget, so that a hard object cannot hide a violation in another."""
     results: dict[Value, EngineResult] = {}
     for key, operations in present.items():
         if key in known.invalid:
@@ -145,9 +159,11 @@ def _first_look(
         if known.keys and clock.spent():
             results[key] = _UNTRIED
             continue
-        first = clock.left()
-        most, look = first.configurations, FIRST_LOOK + MORE * len(operations)
-        budget = replace(first, configurations=look if most is None else min(look, most))
+        remaining = clock.left()
+        overall_limit, quick_limit = remaining.configurations, FIRST_LOOK + MORE * len(operations)
+        budget = replace(
+            remaining, configurations=quick_limit if overall_limit is None else min(quick_limit, overall_limit)
+        )
         results[key] = _decided(model, key, operations, budget, engine)
     return results
 
@@ -155,7 +171,7 @@ def _first_look(
 def _from_conflicts(
     model: Model, objects: Mapping[Value, Sequence[Operation]], results: dict[Value, EngineResult], clock: Deadline
 ) -> dict[Value, Evidence]:
-    """Evidence for undecided objects that a few operations give away: they are decided then."""
+    """Find counterexamples for undecided objects without a full search, and mark those objects invalid in `results`."""
     evidence: dict[Value, Evidence] = {}
     if all(result.validity is not Validity.UNKNOWN for result in results.values()):
         return evidence
@@ -163,13 +179,13 @@ def _from_conflicts(
 
     for key, result in results.items():
         if result.validity is Validity.UNKNOWN and not clock.spent():
-            found = (
+            proof = (
                 from_conflicts(model, objects[key], clock)
                 or from_stale_read(model, objects[key], clock)
                 or from_where_it_stopped(model, objects[key], result, clock)
             )
-            if found is not None:
-                evidence[key] = found
+            if proof is not None:
+                evidence[key] = proof
                 why = "a small set of operations conflicts"
                 results[key] = EngineResult(Validity.INVALID, engine="zones", choice=why)
     return evidence
@@ -182,13 +198,13 @@ def _search_further(
     clock: Deadline,
     engine: str | None,
 ) -> None:
-    """Search those undecided with all of the budget, several at a time where native code lets them."""
+    """Spend the remaining budget on the undecided objects, in parallel if possible, and update `results`."""
     undecided = [key for key, result in results.items() if result.validity is Validity.UNKNOWN]
     if not undecided or clock.spent():
         return
     from splitbrain.support.cores import cores
 
-    # Native searches run side by side; those in Python would only take turns. Under a limit a thread may not start.
+    # Only native searches run in parallel. Under a memory limit, starting a thread may fail.
     workers = min(len(undecided), cores()) if kernel.NATIVE and not has_memory_limit() else 1
     stop = bytearray(1)
     waiting = len(undecided)
@@ -196,7 +212,7 @@ def _search_further(
     def further(key: Value) -> EngineResult:
         nonlocal waiting
         left = clock.left()
-        # Equal shares of the time that is left: what one object does not use, the later ones have.
+        # Divide the remaining time equally. Unused time goes to later objects.
         share = None if left.seconds is None else left.seconds / -(-waiting // workers)
         waiting -= 1
         memory = None if left.bytes is None else left.bytes // workers
@@ -211,7 +227,7 @@ def _search_further(
         try:
             futures = [pool.submit(further, key) for key in undecided]
             while wait(futures, timeout=0.05).not_done:
-                pass  # in slices, so that Ctrl-C is noticed
+                pass  # Poll, so that Ctrl-C is handled promptly.
         except BaseException:
             stop[0] = 1
             pool.shutdown(cancel_futures=True)
@@ -241,7 +257,7 @@ def decide(
     engine: str | None = None,
     stop: bytearray | None = None,
 ) -> EngineResult:
-    """Whether relevant operations of one object are linearizable. A linearization is verified before it is returned."""
+    """Check the relevant operations of one object. Verify any linearization before returning it."""
     from .verify import is_linearization
 
     model = model.specialised(operations) if model.specialised else model
@@ -253,20 +269,25 @@ def decide(
 
 
 def _evidence_near(model: Model, history: History, known: ColumnarResult, clock: Deadline) -> dict[Value, Evidence]:
-    """Evidence for registers in columns, from few operations of a long history; nothing if these do not suffice."""
+    """Find counterexamples for columnar registers, using only the operations near each violation.
+
+    Return an empty dict unless this yields as many counterexamples as should be reported.
+    """
     from .counterexample.local_search import culprit_in, evidence_near, is_read_and_written
 
     if not all(is_read_and_written(register) for _, register in known.invalid.values()):
         return {}
-    clock = clock.share(_patience(clock.budget, sum(of.operations for _, of in known.invalid.values())))
+    clock = clock.share(
+        _patience(clock.budget, sum(invalid_register.operations for _, invalid_register in known.invalid.values()))
+    )
     culprits = {key: culprit_in(history, register, clock) for key, (_, register) in [*known.invalid.items()][:LOCATED]}
 
     def near(key: Value, share: Deadline) -> Evidence | None:
         result, register = known.invalid[key]
         return evidence_near(model, history, register, result, culprits[key], share)
 
-    found = _first_evidence(culprits, near, REPORTED, clock)
-    return found if len(found) == min(REPORTED, len(culprits)) else {}
+    evidence = _first_evidence(culprits, near, REPORTED, clock)
+    return evidence if len(evidence) == min(REPORTED, len(culprits)) else {}
 
 
 def _add_evidence(
@@ -276,16 +297,17 @@ def _add_evidence(
     results: Mapping[Value, EngineResult],
     evidence: dict[Value, Evidence],
     clock: Deadline,
-    searched: float,
+    verdict_seconds: float,
 ) -> None:
-    """Evidence for those objects that went wrong first, of those that are looked at.
+    """Add counterexamples for the objects with the earliest violations to `evidence`.
 
-    `searched` is the processor time of the verdict. An engine that kept no partial linearization must search again.
+    `verdict_seconds` is the CPU time that the verdict took. It extends the time limit, because the search must be
+    repeated if the engine kept no partial linearization.
     """
     from .counterexample.from_dead_end import counterexample
 
-    patience = _patience(clock.budget, sum(map(len, present.values())))
-    overall, clock = clock.share(2 * (patience + searched)), clock.share(patience)
+    seconds = _patience(clock.budget, sum(map(len, present.values())))
+    overall, clock = clock.share(2 * (seconds + verdict_seconds)), clock.share(seconds)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:LOCATED]}
 
@@ -298,23 +320,23 @@ def _add_evidence(
 def _first_evidence(
     culprits: Mapping[Value, Operation | None],
     find: Callable[[Value, Deadline], Evidence | None],
-    most: int,
+    limit: int,
     clock: Deadline,
 ) -> dict[Value, Evidence]:
-    """Evidence for those objects that went wrong first."""
+    """Return up to `limit` counterexamples, trying the objects with the earliest violations first."""
     evidence: dict[Value, Evidence] = {}
-    for place, key in enumerate(sorted(culprits, key=lambda key: _return(culprits[key]))):
-        wanted = min(most - len(evidence), len(culprits) - place)
-        if not wanted:
+    for attempt, key in enumerate(sorted(culprits, key=lambda key: _return(culprits[key]))):
+        missing = min(limit - len(evidence), len(culprits) - attempt)
+        if not missing:
             break
-        found = find(key, clock.share((clock.left().seconds or 0) / wanted))
-        if found is not None:
-            evidence[key] = found
+        counterexample = find(key, clock.share((clock.left().seconds or 0) / missing))
+        if counterexample is not None:
+            evidence[key] = counterexample
     return evidence
 
 
 def _patience(budget: Budget, operations: int) -> float:
-    """How many seconds the search for evidence may take, once the verdict is known."""
+    """Return the time limit of the counterexample search, in seconds."""
     return max(PATIENCE, operations * PATIENCE_PER_OPERATION, (budget.seconds or 0) / PATIENCE_OF_BUDGET)
 
 
@@ -340,40 +362,39 @@ def _return(operation: Operation | None) -> float:
 
 
 def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
-    """Why it is not valid. Times are told in seconds since `begin`, and not at all without it."""
+    """Explain an invalid or unknown result. Show times in seconds since `begin`, or omit them if it is None."""
     if result.conflict is not None:
-        shown = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
-        return (
-            f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
-        )
-    # Registers are mostly decided in columns, which do not record where the search stopped. Their evidence says it.
+        indexes = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
+        return f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {indexes})"
+    # Most registers are decided in columns, which do not record where the search stopped. Their counterexample shows
+    # it.
     if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):
         return f"the search stopped at operation {result.reached}"
     if result.validity is not Validity.UNKNOWN:
         return result.reason
     if result.order:
-        return result.reason  # It is no linearization.
+        return result.reason  # The engine's order failed verification.
     reached = next((each for each in operations if each.index == result.reached), None)
-    got = "" if result.engine == "porcupine" else "; the search had just started"
+    progress = "" if result.engine == "porcupine" else "; the search had just started"
     if reached is not None:
         at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
         returned = sum(_return(each) < _return(reached) for each in operations)
-        got = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
+        progress = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
 
-    return f"{result.reason}{got}; {advice_for(model, operations, result.limit)}"
+    return f"{result.reason}{progress}; {advice_for(model, operations, result.limit)}"
 
 
 def _objects(model: Model, history: History, known: ColumnarResult) -> dict[Value, list[Operation]]:
-    """The operations of each object, without those known to be linearizable."""
+    """Group the operations by object, omitting objects that are known to be linearizable."""
     objects: dict[Value, list[Operation]] = {}
     if known.keys and len(known.valid) == len(known.keys):
         return objects
     for operation in _without(history, known.valid) if known.valid else history.operations:
         if operation.f not in model.functions:
-            those = ", ".join(sorted(model.functions))
+            supported = ", ".join(sorted(model.functions))
             raise HistoryError(
-                f"operation {operation.index} is a {operation.f}: the model {model.name} supports {those}"
+                f"operation {operation.index} is a {operation.f}: the model {model.name} supports {supported}"
             )
         objects.setdefault(model.partition(operation), []).append(operation)
     return objects
@@ -398,93 +419,93 @@ class _Linearizable(Struct, frozen=True):
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdict, and if it is invalid, again with the evidence."""
+        """Yield the verdict. If it is invalid, yield it again with counterexamples."""
         unsettled: Sequence[Value] = ()
         recorded = history
         if has_ties := history.coarse and self.engine is None:
             from .ties import settled
 
             history, unsettled = settled(self.model, history, budget)
-        judged = _judged(self.model, history, budget, self.engine)
-        decided = next(judged)
+        key_stages = _judged(self.model, history, budget, self.engine)
+        decided = next(key_stages)
         validity, reason = _summary(decided, None)
         if unsettled and not (validity is Validity.INVALID and any(_is_certain(each, unsettled) for each in decided)):
             validity, reason = Validity.UNKNOWN, f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
-        for judgements in judged:
+        for verdicts in key_stages:
             from .counterexample.allowed_responses import with_answers_at_ties
             from .counterexample.confirm import when
             from .counterexample.other_keys import with_other_keys
             from .counterexample.witnessed_losses import with_loss_first
 
-            found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
-            invalid_keys = [each.key for each in judgements if each.validity is Validity.INVALID]
-            found = with_loss_first(self.model, history, invalid_keys, found, Deadline(budget).share(PATIENCE))
-            found = [with_other_keys(each, history) for each in found[:REPORTED]]
+            evidence = sorted((each.evidence for each in verdicts if each.evidence is not None), key=when)[:REPORTED]
+            invalid_keys = [each.key for each in verdicts if each.validity is Validity.INVALID]
+            evidence = with_loss_first(self.model, history, invalid_keys, evidence, Deadline(budget).share(PATIENCE))
+            evidence = [with_other_keys(each, history) for each in evidence[:REPORTED]]
             if has_ties:
                 clock = Deadline(budget).share(PATIENCE)
-                found = [with_answers_at_ties(self.model, recorded.operations, each, clock) for each in found]
-            yield replace(verdict, reason=_summary(judgements, found)[1], evidence=tuple(found))
+                evidence = [with_answers_at_ties(self.model, recorded.operations, each, clock) for each in evidence]
+            yield replace(verdict, reason=_summary(verdicts, evidence)[1], evidence=tuple(evidence))
 
 
 class _Streamed(_Linearizable, frozen=True):
     def stream(self) -> Stream:
-        """The checker that goes along with a run."""
+        """Return an incremental checker for a run in progress."""
         from .streaming import Streaming
 
         return Streaming(self.model)
 
 
-def _is_certain(judgement: KeyVerdict, unsettled: Sequence[Value]) -> bool:
-    """Whether the object is not linearizable, in whatever order things of one time happened."""
-    return judgement.validity is Validity.INVALID and judgement.key not in unsettled
+def _is_certain(verdict: KeyVerdict, unsettled: Sequence[Value]) -> bool:
+    """Return whether the object is invalid for every order of the events that share a timestamp."""
+    return verdict.validity is Validity.INVALID and verdict.key not in unsettled
 
 
-def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
-    """The validity and why, in a sentence; `evidence` is None as long as nobody has looked for it."""
-    invalid = [each for each in judgements if each.validity is Validity.INVALID]
-    unknown = [each for each in judgements if each.validity is Validity.UNKNOWN]
-    of = f"of {_count(len(judgements), 'key')}"
+def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
+    """Return the overall validity and its reason. `evidence` is None before the counterexample search has run."""
+    invalid = [each for each in verdicts if each.validity is Validity.INVALID]
+    unknown = [each for each in verdicts if each.validity is Validity.UNKNOWN]
+    of_total = f"of {_count(len(verdicts), 'key')}"
     if invalid:
-        sentence = f"{len(invalid)} {of} not linearizable" if judgements[1:] else "not linearizable"
+        sentence = f"{len(invalid)} {of_total} not linearizable" if verdicts[1:] else "not linearizable"
         if evidence:
             return (
                 Validity.INVALID,
-                f"{sentence}{'; first:' if judgements[1:] else ':'} {_named(evidence[0])}{on_key(evidence[0].key)}",
+                f"{sentence}{'; first:' if verdicts[1:] else ':'} {_named(evidence[0])}{on_key(evidence[0].key)}",
             )
         if evidence is not None:
             sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no counterexample was found within its time limit (2 s or 1/30 of the budget)"
         return Validity.INVALID, sentence
     if unknown:
-        return Validity.UNKNOWN, f"{len(unknown)} {of} undecided:{on_key(unknown[0].key)} {unknown[0].reason}"
-    total = sum(each.operations for each in judgements)
-    return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(judgements), 'key')} linearizable"
+        return Validity.UNKNOWN, f"{len(unknown)} {of_total} undecided:{on_key(unknown[0].key)} {unknown[0].reason}"
+    total = sum(each.operations for each in verdicts)
+    return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(verdicts), 'key')} linearizable"
 
 
 def _named(evidence: Evidence) -> str:
-    """The name of the anomaly, or where it is if it has no name."""
+    """Return the anomaly's name, or identify the culprit if the anomaly is unnamed."""
     if evidence.anomaly == UNNAMED:
         return f"impossible result of operation {evidence.culprit}"
     return anomaly_name(evidence.anomaly)
 
 
-def _count(number: int, what: str) -> str:
-    return f"{number} {what}{'' if number == 1 else 's'}"
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def _details(model: Model, judgements: Sequence[KeyVerdict]) -> dict[str, object]:
-    orders = [array("i", each.result.order) for each in judgements]
+def _details(model: Model, verdicts: Sequence[KeyVerdict]) -> dict[str, object]:
+    orders = [array("i", each.result.order) for each in verdicts]
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
-    validities = Counter(each.validity for each in judgements)
+    validities = Counter(each.validity for each in verdicts)
     engines: dict[str, dict[str, object]] = {}
-    for name in dict.fromkeys(each.engine for each in judgements):
-        own = [each.result for each in judgements if each.engine == name]
-        engines[name] = {"keys": len(own), "native": any(result.native for result in own)}
+    for name in dict.fromkeys(each.engine for each in verdicts):
+        results = [each.result for each in verdicts if each.engine == name]
+        engines[name] = {"keys": len(results), "native": any(result.native for result in results)}
     return {
         "model": model.name,
-        "operations": sum(each.operations for each in judgements),
+        "operations": sum(each.operations for each in verdicts),
         "keys": {each.value: validities[each] for each in Validity},
         "engines": engines,
         "witness": {"operations": sum(map(len, orders)), "hash": witness},
@@ -498,6 +519,6 @@ def _details(model: Model, judgements: Sequence[KeyVerdict]) -> dict[str, object
                 "choice": each.result.choice,
                 **({"reason": each.reason} if each.reason else {}),
             }
-            for each in sorted(judgements, key=lambda each: each.validity is Validity.VALID)[:LISTED]
+            for each in sorted(verdicts, key=lambda each: each.validity is Validity.VALID)[:LISTED]
         ],
     }

@@ -1,4 +1,4 @@
-"""A first look at each object in the columns of a history, before any `Operation` objects are created."""
+"""A quick first pass over a history's columns, which avoids creating an `Operation` object for each row."""
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -30,22 +30,26 @@ if TYPE_CHECKING:
 
 FIRST_LOOK = 20_000
 MORE = 4
-"""Configurations searched for each object, and more for each of its operations, before any is searched further."""
+"""The first search of an object is limited to `FIRST_LOOK` configurations, plus `MORE` per operation."""
 
 LONG = 500
-"""The number of operations from which other models than registers are judged in columns first."""
+"""Minimum number of operations for the columnar pass, for models other than registers and object stores."""
 
 MORE_IN_COLUMNS = 50
-"""Configurations for each operation in that search. They take about as long as to prepare an operation in Python."""
+"""Configurations per operation for those models. They cost about as much as preparing one operation in Python."""
 
 _SEARCHED = ("", "string", "set", "counter")
-"""The specialists whose models a short search decides, as a rule. The orders of a queue are too many."""
+"""The kinds of model that a short search usually decides. Queues are excluded, because they allow too many orders."""
 
 
 class ColumnarResult(Struct):
-    """The result of the first look: all `keys`, those that are `valid`, and the `invalid` registers with their columns.
+    """The result of the columnar pass. A key that is in none of the three dicts is undecided.
 
-    `refuted` are the invalid objects of other models. The remaining keys are undecided.
+    Attributes:
+        keys: All keys, or none if the pass did not apply.
+        valid: The verdicts of the linearizable objects.
+        invalid: The invalid registers, with their columns.
+        refuted: The invalid objects of other models.
     """
 
     keys: list[Value] = []
@@ -54,19 +58,20 @@ class ColumnarResult(Struct):
     refuted: dict[Value, EngineResult] = {}
 
     def is_all(self) -> bool:
-        """Whether nothing is left to be decided."""
+        """Return whether every key is in `valid` or `invalid`."""
         return bool(self.keys) and len(self.valid) + len(self.invalid) == len(self.keys)
 
     def judgements(self, evidence: Mapping[Value, Evidence]) -> tuple[KeyVerdict, ...]:
-        """What is known of each key, if that is all."""
+        """Return the verdict for each key. Requires `is_all()`."""
         invalid = {
-            key: KeyVerdict(key, of.operations, result, evidence.get(key)) for key, (result, of) in self.invalid.items()
+            key: KeyVerdict(key, register.operations, result, evidence.get(key))
+            for key, (result, register) in self.invalid.items()
         }
         return tuple([self.valid.get(key) or invalid[key] for key in self.keys])
 
 
 def from_columns(model: Model, history: History, clock: Deadline) -> ColumnarResult:
-    """Judge as many objects as a short look at the columns decides."""
+    """Decide as many objects as possible with a short search on the columns."""
     known = ColumnarResult()
     with without_collector(), suppress(LimitReachedError):  # The objects that are not reached stay undecided.
         if is_register(model) and history.is_whole:
@@ -74,38 +79,40 @@ def from_columns(model: Model, history: History, clock: Deadline) -> ColumnarRes
         elif _has_tags(model, history):
             _judge_tags(history.columns, clock, known)
         elif _suits(model, history):
-            # The check of whole operations follows, which reports errors and has room for more states.
+            # The regular check follows. It reports errors, and allows more states.
             with suppress(HistoryError, TooManyStatesError):
                 _judge_objects(model, history.columns, clock, known)
     return known
 
 
 def _judge_registers(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
-    found = registers(model, history, clock.limits(FIRST_LOOK))
+    all_registers = registers(model, history, clock.limits(FIRST_LOOK))
     results: Iterable[EngineResult]
-    if isinstance(found, Registers):
-        keys, sizes, results = found.keys, found.operations, _natively(found, clock)
+    if isinstance(all_registers, Registers):
+        keys, sizes, results = all_registers.keys, all_registers.operations, _natively(all_registers, clock)
     else:
-        keys, sizes = [each.key for each in found], [each.operations for each in found]
-        results = (choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in found)
+        keys, sizes = [each.key for each in all_registers], [each.operations for each in all_registers]
+        results = (
+            choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in all_registers
+        )
     known.keys.extend(keys)
-    for place, (key, size, result) in enumerate(zip(keys, sizes, results, strict=False)):
+    for index, (key, size, result) in enumerate(zip(keys, sizes, results, strict=False)):
         if result.validity is Validity.VALID:
             known.valid[key] = KeyVerdict(key, size, result)
         elif result.validity is Validity.INVALID:
-            known.invalid[key] = result, found[place]
+            known.invalid[key] = result, all_registers[index]
 
 
-def _natively(found: Registers, clock: Deadline) -> Iterable[EngineResult]:
-    """The result for each register, until the time is used up."""
+def _natively(batch: Registers, clock: Deadline) -> Iterable[EngineResult]:
+    """Return the native result for each register, stopping early at the time limit."""
     limits = clock.limits(2**62)
-    most = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in found.operations]
-    decisions = kernel.decide_registers(found.columns, found.rows, found.ends, found.values, most, limits)
+    max_configurations = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in batch.operations]
+    decisions = kernel.decide_registers(batch.columns, batch.rows, batch.ends, batch.values, max_configurations, limits)
     return (choose.result_of(each, "zones") for each in decisions)
 
 
 def _has_tags(model: Model, history: History) -> bool:
-    """Whether the model is an object store that is empty at first, and the columns hold all that it looks at."""
+    """Return whether engines/tags.py applies: the model is an initially empty object store, and the columns suffice."""
     is_store = (
         kind_of(model) == "objects" and not cast("Stored", model.initial).exists and model.partition is Model.partition
     )
@@ -115,17 +122,17 @@ def _has_tags(model: Model, history: History) -> bool:
 def _judge_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> None:
     from .engines.tags import guessed
 
-    if found := guessed(history, clock.limits(FIRST_LOOK)):
-        registers, doubted = found
+    if guess := guessed(history, clock.limits(FIRST_LOOK)):
+        registers, doubted = guess
         known.keys.extend(registers.keys)
-        for place, result in enumerate(_natively(registers, clock)):
-            if result.validity is Validity.VALID and place not in doubted:
-                key = registers.keys[place]
-                known.valid[key] = KeyVerdict(key, registers.operations[place], result)
+        for index, result in enumerate(_natively(registers, clock)):
+            if result.validity is Validity.VALID and index not in doubted:
+                key = registers.keys[index]
+                known.valid[key] = KeyVerdict(key, registers.operations[index], result)
 
 
 def _suits(model: Model, history: History) -> bool:
-    """Whether the columns hold all that the model looks at, and the history is long enough to gain from them."""
+    """Return whether the model can be checked from the columns alone, and the history is long enough to benefit."""
     kind = kind_of(model)
     return (
         kernel.NATIVE
@@ -138,14 +145,14 @@ def _suits(model: Model, history: History) -> bool:
 
 
 def _judge_objects(model: Model, history: Columns, clock: Deadline, known: ColumnarResult) -> None:
-    found = objects.objects(model, history)
-    known.keys.extend(found.keys)
+    batch = objects.objects(model, history)
+    known.keys.extend(batch.keys)
     kind = kind_of(model)
-    searched: Iterable[int] = range(len(found.keys))
+    searched: Iterable[int] = range(len(batch.keys))
     if kind == "string" and model.initial == "" and model.agrees is same:
-        searched = _judge_strings(history, found, clock, known)
-    for place in searched:
-        key, size, rows = found.keys[place], found.operations[place], found.rows_of(place)
+        searched = _judge_strings(history, batch, clock, known)
+    for index in searched:
+        key, size, rows = batch.keys[index], batch.operations[index], batch.rows_of(index)
         limits = clock.limits(FIRST_LOOK + MORE_IN_COLUMNS * size)
         columns = None if clock.spent() else objects.columns_of(model, history, rows, limits)
         if columns is None:
@@ -159,13 +166,13 @@ def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Colum
             return  # The other objects are likely to be as hard.
 
 
-def _judge_strings(history: Columns, found: objects.Objects, clock: Deadline, known: ColumnarResult) -> list[int]:
-    """Judge the strings whose texts are written once, and return the places of the others."""
-    others = []
-    for place, decision in enumerate(kernel.decide_strings(history, found.rows, found.ends, clock.limits(0))):
+def _judge_strings(history: Columns, batch: objects.Objects, clock: Deadline, known: ColumnarResult) -> list[int]:
+    """Record the strings that the linear-time engine proves valid. Return the indices of the keys that need a search."""
+    to_search = []
+    for index, decision in enumerate(kernel.decide_strings(history, batch.rows, batch.ends, clock.limits(0))):
         if decision.valid:
-            key = found.keys[place]
-            known.valid[key] = KeyVerdict(key, found.operations[place], choose.result_of(decision, "strings"))
+            key = batch.keys[index]
+            known.valid[key] = KeyVerdict(key, batch.operations[index], choose.result_of(decision, "strings"))
         elif decision.needs_search:
-            others.append(place)
-    return others
+            to_search.append(index)
+    return to_search

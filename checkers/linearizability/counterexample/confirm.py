@@ -1,4 +1,4 @@
-"""Confirms evidence before it is shown: it must not be linearizable, and be taken from the history soundly."""
+"""Verifies a counterexample before it is shown: it must be non-linearizable, and derived soundly from the history."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,13 +16,13 @@ from ..remaining_budget import UNLIMITED, Deadline
 from .soundness import omissions_are_sound
 
 REFERENCE: Final = Budget(seconds=None, configurations=200_000, bytes=None)
-"""For the check of one candidate. Counted in steps, as in reduce.py."""
+"""The budget for checking one candidate. It counts steps instead of seconds, so that results are deterministic."""
 
 SURE: Final = 60
-"""Up to how many operations the reference search can be expected to decide."""
+"""Maximum number of operations for the reference search, which is unlikely to decide more."""
 
 LOOK: Final = replace(REFERENCE, configurations=20_000)
-"""For that search: where operations of unknown outcome abound, it takes time in proportion to the square of these."""
+"""The budget of the Python reference search. With many pending operations, its time grows quadratically."""
 
 FEW: Final = 12
 """Up to this many operations the reference search runs in Python, on the model's own steps instead of its programs."""
@@ -32,21 +32,21 @@ NATIVE_LOOK: Final = 50_000
 
 
 def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline = UNLIMITED) -> bool:
-    """Whether it is not linearizable, and taken from `operations`, all those of its object, by sound steps only.
+    """Return whether the counterexample is non-linearizable and derived from `operations` by sound steps only.
 
-    False as well if that could not be found out in time.
+    `operations` are all operations of its object. Also return False if the engines reach their limit.
     """
     if not omissions_are_sound(model, operations, evidence):
         return False
     constraints = evidence.constraints
     if choose.decide(model, constraints, clock.within(REFERENCE)).validity is not Validity.INVALID:
         return False
-    # Only what is likely to be evidence is worth the time of the reference search.
+    # The reference search is slow, so it runs last.
     return len(constraints) > SURE or not _has_order(model, constraints, clock)
 
 
 def _has_order(model: Model, operations: Sequence[Operation], clock: Deadline) -> bool:
-    """Whether a reference search, which shares no code with the engines, finds a linearization within its limit."""
+    """Return whether a reference search, independent of the engines, finds a linearization within its limit."""
     columns = cell_columns(model, operations) if kernel.NATIVE and len(operations) > FEW else None
     if columns is None:
         return search(model, operations, clock.within(LOOK)).validity is Validity.VALID
@@ -54,7 +54,7 @@ def _has_order(model: Model, operations: Sequence[Operation], clock: Deadline) -
 
 
 def when(evidence: Evidence) -> int:
-    """The position of the event at which it went wrong, for putting evidence in order."""
+    """Return the position of the culprit's return, by which counterexamples are sorted."""
     culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
     assert culprit.return_ is not None
     return culprit.return_

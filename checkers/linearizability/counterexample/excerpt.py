@@ -1,7 +1,8 @@
-"""Cuts a part out of a long history, around the violation, so that the part is still evidence.
+"""Extracts the part of a long history around a violation, as a candidate counterexample.
 
-A part holds operations in weaker forms (soundness.py). It begins at a *point of certainty*, an operation whose answer
-shows the state. If that operation is treated as a blind write of this state, all earlier operations can be left out.
+A part contains *forms*: operations that may have been weakened by the steps in soundness.py. It begins at a *point of
+certainty*, an operation whose response reveals the state. Treating that operation as a blind write of the state allows
+all earlier operations to be omitted.
 """
 
 from collections.abc import Callable, Iterator, Sequence, Set
@@ -17,16 +18,20 @@ from ...models.values import canonical
 from ...verdict import Evidence, weakened
 
 SIZES: Final = (8, 32, 128, 512, 2048)
-"""How many of the last operations are looked at, one after the other, before all are."""
+"""The window sizes, in operations, that are tried before the whole history."""
 
 LOOK_BACK: Final = 200
-"""How many operations before those are looked at for a point of certainty."""
+"""Number of operations before a window that are searched for a point of certainty."""
 
 
 class Part(Struct, frozen=True):
-    """Operations in the forms in which they are taken, by call; only what happened before `cut` (None: everything).
+    """An excerpt of one object's operations.
 
-    `certain` is the point of certainty. With `elements`, all is narrowed to them.
+    Attributes:
+        forms: The possibly weakened operations, in call order.
+        cut: If set, only events before this position count.
+        certain: The point of certainty, if any.
+        elements: If set, all operations are narrowed to these elements.
     """
 
     forms: tuple[Operation, ...]
@@ -35,7 +40,7 @@ class Part(Struct, frozen=True):
     elements: tuple[Value, ...] | None = None
 
     def evidence(self, model: Model, kept: Set[int], operations: Sequence[Operation], culprit: Operation) -> Evidence:
-        """Evidence of the forms with these indexes, which has no name yet, with the operations as recorded."""
+        """Build an unnamed counterexample from the forms whose indexes are in `kept`, and their recorded operations."""
         forms = {form.index: form for form in self.forms if form.index in kept}
         recorded = tuple(operation for operation in operations if operation.index in forms)
         narrow = {*map(canonical, self.elements)} if self.elements is not None and model.narrowed is not None else None
@@ -63,7 +68,7 @@ class Part(Struct, frozen=True):
 
 
 def prefix(model: Model, operations: Sequence[Operation], cut: int) -> list[Operation]:
-    """What had been called before the position `cut`; of unknown outcome what had not returned by then."""
+    """Return the operations called before position `cut`. Mutators open there become pending; open reads are dropped."""
     return [
         operation if operation.return_ is not None and operation.return_ < cut else weakened(operation)
         for operation in operations
@@ -73,7 +78,7 @@ def prefix(model: Model, operations: Sequence[Operation], cut: int) -> list[Oper
 
 
 def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -> Iterator[Part]:
-    """Larger and larger parts that end with the return of the culprit, from a point of certainty on."""
+    """Yield growing parts that begin at a point of certainty and end with the culprit's return."""
     assert culprit.return_ is not None
     cut = culprit.return_ + 1
     before = prefix(model, operations, cut)
@@ -92,7 +97,7 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
 
 
 def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operation | None:
-    """The last operation called before the last `size` ones, returned by then as well, that says what the state was."""
+    """Return, as a blind write, the last point of certainty that returned before the last `size` operations began."""
     if size >= len(operations):
         return None
     start = operations[-size].call
@@ -105,7 +110,10 @@ def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operat
 
 
 def _since(model: Model, operations: Sequence[Operation], certain: Operation) -> list[Operation]:
-    """The operations that the point of certainty does not hide, blind where they were called before it had returned."""
+    """Return the operations that the point of certainty does not hide.
+
+    Of the operations that overlap it, drop the reads, and make the mutators blind where possible.
+    """
     assert certain.return_ is not None
     known, hidden_before = certain.return_, certain.call
     forms: list[Operation] = []
@@ -122,22 +130,22 @@ def _since(model: Model, operations: Sequence[Operation], certain: Operation) ->
 
 
 def _finders(model: Model, operations: Sequence[Operation]) -> Callable[[Sequence[Operation]], list[Operation]]:
-    """A function that gives, for some operations, who found soonest what they wrote, if nobody else wrote it."""
+    """Return a function that maps operations to the first read to return each value that only they wrote."""
     assert model.access is not None
-    soonest: dict[object, Operation] = {}
-    writers: dict[object, int] = {canonical(model.initial): 1}
+    first_read: dict[object, Operation] = {}
+    write_counts: dict[object, int] = {canonical(model.initial): 1}
     for operation in operations:
         access = model.access(operation)
         if access.writes is not ANY:
-            writers[access.writes] = writers.get(access.writes, 0) + 1
+            write_counts[access.writes] = write_counts.get(access.writes, 0) + 1
         elif access.reads is not ANY and operation.return_ is not None:
-            known = soonest.get(access.reads)
+            known = first_read.get(access.reads)
             if known is None or operation.return_ < (inf if known.return_ is None else known.return_):
-                soonest[access.reads] = operation
+                first_read[access.reads] = operation
 
     def of(forms: Sequence[Operation]) -> list[Operation]:
         assert model.access is not None
         written = {model.access(form).writes for form in forms} - {ANY}
-        return [soonest[value] for value in written if writers.get(value) == 1 and value in soonest]
+        return [first_read[value] for value in written if write_counts.get(value) == 1 and value in first_read]
 
     return of

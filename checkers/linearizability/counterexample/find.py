@@ -1,8 +1,10 @@
-"""Evidence: a few operations that show why a history is not linearizable.
+"""Finds a counterexample (`Evidence`): a few operations that prove that a history is not linearizable.
 
-For a small object the search examines every conflict, to find the smallest evidence. For a large object it begins
-around the first operation whose answer no order explains (excerpt.py). The evidence is then reduced (reduce.py),
-confirmed (confirm.py) and named (naming.py).
+For a small object, the search compares conflicts to find the smallest counterexample. For a large object, it begins
+around the culprit (excerpt.py). A candidate is then reduced (reduce.py), verified (confirm.py) and named (naming.py).
+
+In this module, `operations` are all operations of one object, and `present` are the relevant ones. Each `from_*`
+function is one strategy, and returns None unless it finds a verified counterexample.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set
@@ -29,22 +31,22 @@ from .stale_read import first_stale_read
 from .zone_conflicts import conflicts
 
 LARGE: Final = 2_000
-"""Operations of an object from which on not all of its conflicts are looked at."""
+"""Above this number of operations, windows around the culprit are tried before zone conflicts."""
 
 SMALL: Final = 150
-"""Operations of an object up to which all that led to what went wrong is looked at first."""
+"""Up to this number of operations, a whole prefix or dependency closure is preferred to windows."""
 
 FEW: Final = 60
-"""A part with more operations is reduced only if it is a sound excerpt already."""
+"""Except for registers, a part with more operations is reduced only if it is already a sound excerpt."""
 
 CANDIDATES: Final = 6
-"""How many of the smallest conflicts are made as small as they can be, to choose among them."""
+"""Number of smallest conflicts that are reduced before the best one is chosen."""
 
 MOST_ELEMENTS: Final = 100
-"""How many operations before a read are asked which elements it should have found."""
+"""Number of operations before the culprit whose elements are compared with the culprit's."""
 
 LARGEST: Final = 5_000
-"""How many operations are still made fewer."""
+"""Maximum number of operations in a part that is reduced."""
 
 
 def evidence_for(
@@ -54,39 +56,38 @@ def evidence_for(
     culprit: Operation | None,
     clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
-    """Evidence for operations of one object that an engine found not to be linearizable; None if none was confirmed.
+    """Return a verified counterexample for an object that an engine found invalid, or None.
 
-    `culprit` is the operation at whose return it went wrong, if that is known, or one a little later. When the time is
-    up, evidence is not made smaller any more.
+    `culprit` may be slightly later than the true culprit, or None if unknown. Reduction stops at the deadline.
     """
     model = model.knowing(operations)
     present = relevant(model, operations)
-    found = None
+    evidence = None
     if result.conflict is not None:
-        found = from_named_conflict(model, operations, present, result.conflict, clock)
+        evidence = from_named_conflict(model, operations, present, result.conflict, clock)
     elif len(present) <= LARGE:
-        found = from_conflicts(model, operations, clock)
-    if found is None and culprit is not None and model.narrowed is not None:
-        found = from_elements(model, operations, present, culprit, clock)
-    if found is None and culprit is not None and len(present) > SMALL:
-        found = from_windows(model, operations, present, culprit, clock)
-    if found is None and len(present) > LARGE and not clock.spent():
-        found = from_stale_read(model, operations, clock) or from_conflicts(model, operations, clock)
-    if found is None and len(present) <= LARGEST and not clock.spent():
-        found = from_failing_prefix(model, operations, clock)
-    return found
+        evidence = from_conflicts(model, operations, clock)
+    if evidence is None and culprit is not None and model.narrowed is not None:
+        evidence = from_elements(model, operations, present, culprit, clock)
+    if evidence is None and culprit is not None and len(present) > SMALL:
+        evidence = from_windows(model, operations, present, culprit, clock)
+    if evidence is None and len(present) > LARGE and not clock.spent():
+        evidence = from_stale_read(model, operations, clock) or from_conflicts(model, operations, clock)
+    if evidence is None and len(present) <= LARGEST and not clock.spent():
+        evidence = from_failing_prefix(model, operations, clock)
+    return evidence
 
 
 def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
-    """Evidence from the periods in which values were held, in about linear time; None where they do not conflict.
+    """Find a counterexample among the zone conflicts (zone_conflicts.py), in about linear time.
 
-    The smallest found, and the earliest of those. At most six operations if all are reads and writes.
+    Prefer the smallest, and then the earliest. With only reads and writes, it has at most six operations.
     """
     present = relevant(model, operations)
-    found = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))[:CANDIDATES]
+    smallest = sorted(conflicts(model, present), key=lambda conflict: (len(conflict), conflict[-1].call))[:CANDIDATES]
     candidates: list[Evidence] = []
-    for conflict in found:
-        # What the conflict depends on is in it: the others are only asked about when it is checked.
+    for conflict in smallest:
+        # A conflict includes its dependencies, so the other operations matter only for verification.
         part = Part(conflict)
         evidence = _reduced(model, present, part, None, clock)
         if evidence is not None:
@@ -98,12 +99,12 @@ def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadlin
 
 
 def from_stale_read(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
-    """Evidence from the first read of what had certainly been replaced, in about linear time."""
+    """Build a counterexample from the first read of a value that was certainly overwritten, in about linear time."""
     present = relevant(model, operations)
-    found = first_stale_read(model, present)
-    if found is None:
+    pair = first_stale_read(model, present)
+    if pair is None:
         return None
-    other, reader = found
+    other, reader = pair
     assert reader.return_ is not None, "who found something has returned"
     certain = model.blind(other) or other
     forms = tuple(sorted((certain, reader), key=lambda each: each.index))
@@ -115,12 +116,12 @@ def from_stale_read(model: Model, operations: Sequence[Operation], clock: Deadli
 def from_elements(
     model: Model, operations: Sequence[Operation], present: Sequence[Operation], culprit: Operation, clock: Deadline
 ) -> Evidence | None:
-    """Evidence about one element, of those on which the culprit and somebody before it do not agree."""
+    """Find a counterexample about a single element on which the culprit and the operations before it disagree."""
     assert model.narrowed is not None
     before = prefix(model, present, culprit.call)
-    found = _elements([culprit])
+    own = _elements([culprit])
     others = _elements(before[-MOST_ELEMENTS:])
-    for element in [value for key, value in (others | found).items() if (key in others) != (key in found)]:
+    for element in [value for key, value in (others | own).items() if (key in others) != (key in own)]:
         part = _narrowed(model, present, {each.index for each in present}, (element,))
         if fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, None, clock)
@@ -130,7 +131,7 @@ def from_elements(
 
 
 def _elements(operations: Sequence[Operation]) -> dict[Hashable, Value]:
-    """Those that the operations added or found, by their canonical form."""
+    """Return the elements that the operations returned or took as input, keyed by canonical form."""
     values = (each.output if isinstance(each.output, tuple) else (each.input,) for each in operations)
     return {canonical(value): value for some in values for value in some}
 
@@ -138,7 +139,7 @@ def _elements(operations: Sequence[Operation]) -> dict[Hashable, Value]:
 def from_where_it_stopped(
     model: Model, operations: Sequence[Operation], result: EngineResult, clock: Deadline
 ) -> Evidence | None:
-    """Evidence from the last operations before the one at whose return a search had to give up."""
+    """Find a counterexample in the windows before the operation at which a search gave up."""
     reached = next((each for each in operations if each.index == result.reached), None)
     if reached is None or reached.return_ is None:
         return None
@@ -154,7 +155,7 @@ def from_windows(
     culprit: Operation,
     clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
-    """Evidence from the last operations before the return of the culprit."""
+    """Find a counterexample in growing windows before the culprit's return, and finally in the whole prefix."""
     assert culprit.return_ is not None
     cut = culprit.return_ + 1
     whole = (Part(tuple(prefix(model, present, at)), at) for at in (cut,) if len(present) <= LARGEST)
@@ -172,7 +173,7 @@ def _from_parts(
 ) -> Evidence | None:
     for part in parts:
         if len(part.forms) > FEW and model.access is None and not _is_sound(model, operations, part, culprit):
-            continue  # as when a write that timed out long ago depends on the omitted operations
+            continue  # For example, a write that timed out long ago depends on omitted operations.
         if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, culprit, clock)
             if evidence is not None:
@@ -186,18 +187,15 @@ def _is_sound(model: Model, operations: Sequence[Operation], part: Part, culprit
 
 
 def from_failing_prefix(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
-    """Evidence for operations that are not linearizable, from their shortest prefix that is not.
-
-    Operations that are not needed are left out of it one bunch after another. None if that could not be confirmed.
-    """
+    """Find a counterexample by reducing the shortest non-linearizable prefix of an invalid object."""
     present = relevant(model, operations)
     culprit = first_failure(model, present, clock, clock.left())
     if culprit is None or culprit.return_ is None:
         return None
     cut = culprit.return_ + 1
     part = Part(tuple(prefix(model, present, cut)), cut)
-    found = _confirmed(model, operations, present, part, culprit, clock)
-    return None if found is None else with_anomaly(model, operations, found, clock)
+    evidence = _confirmed(model, operations, present, part, culprit, clock)
+    return None if evidence is None else with_anomaly(model, operations, evidence, clock)
 
 
 def from_named_conflict(
@@ -207,7 +205,7 @@ def from_named_conflict(
     conflict: Conflict,
     clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
-    """Evidence from what an engine says is wrong: what it shows, and all that this depends on."""
+    """Build a counterexample from a conflict that an engine reported, and from the operations that it depends on."""
     culprit = max(
         (each for each in conflict.operations if each.return_ is not None),
         key=lambda each: each.return_ or 0,
@@ -215,9 +213,9 @@ def from_named_conflict(
     )
     for part in _around(model, present, conflict, culprit, clock):
         if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
-            found = _confirmed(model, operations, present, part, None, clock)
-            if found is not None:
-                return called(model, operations, found, conflict, clock)
+            evidence = _confirmed(model, operations, present, part, None, clock)
+            if evidence is not None:
+                return called(model, operations, evidence, conflict, clock)
     return None
 
 
@@ -230,52 +228,52 @@ def _around(
             yield _narrowed(model, present, indexes, elements)
         yield _narrowed(model, present, indexes, conflict.elements)
         return
-    few = _depended_on(model, present, conflict.operations, SMALL, clock)
-    if len(few) <= SMALL:
-        yield from _up_to(model, few, culprit)
+    closure = _depended_on(model, present, conflict.operations, SMALL, clock)
+    if len(closure) <= SMALL:
+        yield from _up_to(model, closure, culprit)
     if culprit is not None:
         yield from windows(model, present, culprit)
-    if len(few) > SMALL:
+    if len(closure) > SMALL:
         yield from _up_to(model, _depended_on(model, present, conflict.operations, LARGEST, clock), culprit)
 
 
 def _up_to(model: Model, operations: Sequence[Operation], culprit: Operation | None) -> Iterator[Part]:
-    """The operations until the culprit returned, and then all: later ones may show another violation."""
+    """Yield the prefix up to the culprit's return before the full list, which may contain a different violation."""
     if culprit is not None and culprit.return_ is not None:
         yield Part(tuple(prefix(model, operations, culprit.return_ + 1)), culprit.return_ + 1)
     yield Part(tuple(operations))
 
 
 def _narrowed(model: Model, present: Sequence[Operation], indexes: Set[int], elements: tuple[Value, ...]) -> Part:
-    """The operations of these indexes and all that changed one of these elements, telling only of these."""
+    """Return the operations in `indexes` and all mutators, narrowed to `elements`."""
     assert model.narrowed is not None
     only = {*map(canonical, elements)}
-    shown = (each for each in present if each.index in indexes or not model.is_read(each))
-    forms = (model.narrowed(each, only) for each in shown)
+    selected = (each for each in present if each.index in indexes or not model.is_read(each))
+    forms = (model.narrowed(each, only) for each in selected)
     return Part(tuple(form for form in forms if form is not None), elements=elements)
 
 
 def _depended_on(
-    model: Model, present: Sequence[Operation], shown: Sequence[Operation], most: int, clock: Deadline
+    model: Model, present: Sequence[Operation], roots: Sequence[Operation], limit: int, clock: Deadline
 ) -> list[Operation]:
-    """The operations shown, the mutators that they observe, those that these observe, and so on.
+    """Return `roots` and, transitively, the mutators that they observe.
 
-    Only some of them if there are too many, or if the time is up.
+    Stop early once the result exceeds `limit` operations, or at the deadline.
     """
-    kept = {operation.index: operation for operation in shown}
-    others = [each for each in present if not model.is_read(each) and each.index not in kept]
+    closure = {operation.index: operation for operation in roots}
+    others = [each for each in present if not model.is_read(each) and each.index not in closure]
     resets: list[Operation] = []
-    work, observed = [*kept.values()], [*kept.values()]
-    while work and others and len(kept) <= most and not clock.spent():
+    work, observed = [*closure.values()], [*closure.values()]
+    while work and others and len(closure) <= limit and not clock.spent():
         resets += [each for each in observed if each.outcome == "ok" and model.is_reset(each)]
         observer = work.pop()
         hidden_until = max((each.call for each in resets if each.precedes(observer)), default=-1)
         visible = (each for each in others if each.return_ is None or each.return_ >= hidden_until)
         if observed := [each for each in visible if model.observes(observer, each)]:
-            kept.update((each.index, each) for each in observed)
-            others = [each for each in others if each.index not in kept]
+            closure.update((each.index, each) for each in observed)
+            others = [each for each in others if each.index not in closure]
             work += observed
-    return sorted(kept.values(), key=lambda each: each.index)
+    return sorted(closure.values(), key=lambda each: each.index)
 
 
 def _confirmed(
@@ -286,14 +284,14 @@ def _confirmed(
     culprit: Operation | None,
     clock: Deadline,
 ) -> Evidence | None:
-    """Evidence from the part, as small as it gets; the larger one if that could not be confirmed, else None."""
-    found = _reduced(model, present, part, culprit, clock)
-    if found is None:
+    """Return the reduced part as a verified counterexample. Fall back to the unreduced part, and then to None."""
+    reduced = _reduced(model, present, part, culprit, clock)
+    if reduced is None:
         return None
-    whole = part.evidence(model, {form.index for form in part.forms}, present, _of(present, found.culprit))
-    candidates = [found, whole] if part.cut is None else [replace(found, cut=None), found, whole]
+    whole = part.evidence(model, {form.index for form in part.forms}, present, _of(present, reduced.culprit))
+    candidates = [reduced, whole] if part.cut is None else [replace(reduced, cut=None), reduced, whole]
     if part.certain is not None:
-        candidates[:0] = [_without(replace(found, cut=None), part.certain), _without(found, part.certain)]
+        candidates[:0] = [_without(replace(reduced, cut=None), part.certain), _without(reduced, part.certain)]
     return next((candidate for candidate in candidates if is_evidence(model, operations, candidate, clock)), None)
 
 
@@ -308,24 +306,24 @@ def _without(evidence: Evidence, operation: Operation) -> Evidence:
 def _reduced(
     model: Model, present: Sequence[Operation], part: Part, culprit: Operation | None, clock: Deadline
 ) -> Evidence | None:
-    """Evidence from the part, not checked yet; None if it proves nothing."""
+    """Reduce the part to an unverified counterexample. Return None if it proves no violation."""
     reduction = Reduction(model, part.forms, clock)
     if culprit is None:
         if not reduction.start_from({form.index for form in part.forms}):
             return None
-        kept = [reduction.operations[place] for place in sorted(reduction.kept)]
-        culprit = first_failure(model, kept, clock, REFERENCE)
+        remaining = [reduction.operations[i] for i in sorted(reduction.kept)]
+        culprit = first_failure(model, remaining, clock, REFERENCE)
         assert culprit is not None, "operations that are not linearizable include one that returned"
     needed = (culprit,) if part.certain is None else (culprit, part.certain)
     reduction.drop(*needed)
-    indexes = {reduction.operations[place].index for place in reduction.kept}
+    indexes = {reduction.operations[i].index for i in reduction.kept}
     return part.evidence(model, indexes, present, _of(present, culprit.index))
 
 
 def first_failure(model: Model, operations: Sequence[Operation], clock: Deadline, budget: Budget) -> Operation | None:
-    """The operation at whose return the operations are no longer linearizable; None if nothing had returned.
+    """Return the culprit of non-linearizable operations, or None if none of them returned.
 
-    By bisection: a prefix of what is linearizable is linearizable.
+    Bisection works because every prefix of a linearizable history is linearizable.
     """
     returned = sorted((each for each in operations if each.return_ is not None), key=lambda each: each.return_ or 0)
     low, high = 0, len(returned) - 1

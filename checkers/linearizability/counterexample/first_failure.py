@@ -13,27 +13,27 @@ from ..engines.search_result import ALL_RULES, PruningRule
 
 CONFIGURATIONS: Final = 50_000
 PER_OPERATION: Final = 12
-"""How many configurations it takes at most to find it, and how many more for each operation."""
+"""The search for the culprit is limited to `CONFIGURATIONS`, plus `PER_OPERATION` for each operation."""
 
 
 def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) -> Operation | None:
-    """The operation at whose return relevant operations of one object are no longer linearizable.
+    """Return the culprit among the relevant operations of one object.
 
-    Where that could not be found out within the limits, the one that the search had come to; None if they are
-    linearizable, or it had not come to any.
+    If the search reaches a limit, return the operation at which it stopped, if any. Return None if the operations are
+    linearizable.
     """
     try:
-        found = culprit_at(kernel.columns_of(model, operations, limits), limits)
+        row = culprit_at(kernel.columns_of(model, operations, limits), limits)
     except (TooManyStatesError, LimitReachedError):
         return None
-    return None if found is None else operations[found]
+    return None if row is None else operations[row]
 
 
 def culprit_at(columns: kernel.AnyColumns, limits: Limits) -> int | None:
-    """The number of that operation in the columns. Raises TooManyStatesError and LimitReachedError."""
-    answer = kernel.search(columns, limits, ALL_RULES & ~PruningRule.LIVE)
-    if answer.valid is None and isinstance(columns, RegisterColumns):
+    """Like `culprit_of`, but return a row of the columns. May raise TooManyStatesError or LimitReachedError."""
+    result = kernel.search(columns, limits, ALL_RULES & ~PruningRule.LIVE)
+    if result.valid is None and isinstance(columns, RegisterColumns):
         refuted_at = timeouts.refuted_at(columns, limits)
         if refuted_at is not None:
             return refuted_at
-    return None if answer.valid else answer.operation
+    return None if result.valid else result.operation

@@ -1,4 +1,4 @@
-"""A counterexample for any model, from the point where the search got stuck. It needs none of the model's hints."""
+"""Builds a counterexample from the *dead end*, where the search got stuck. This needs no hints from the model."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -22,7 +22,7 @@ SHORT, LONG = 14, 40
 
 STATES: Final = 4
 OPERATIONS: Final = 8
-"""How many states and operations are shown."""
+"""The number of states and operations to show."""
 
 
 def counterexample(
@@ -33,9 +33,9 @@ def counterexample(
     clock: Deadline,
     overall: Deadline,
 ) -> Evidence | None:
-    """A short proof that an object is not linearizable, or else the dead end of its search.
+    """Return a short proof that an object is not linearizable, or else the dead end of its search.
 
-    `clock` limits the search for a proof. The dead end may use the time of `overall`.
+    `clock` limits the search for a proof, and `overall` the search for the dead end.
     """
     has_hints = model.observes is not Model.observes or model.is_reset is not Model.is_reset or model.among
     may_be_short = has_hints or model.access or model.narrowed or len(result.partial) <= SMALL
@@ -43,9 +43,9 @@ def counterexample(
     if proof and len(proof.operations) <= (SHORT if proof.anomaly == UNNAMED else LONG):
         return proof
     if result.conflict is not None and len(result.conflict.operations) <= SHORT and culprit and not proof:
-        shown = tuple(sorted(result.conflict.operations, key=lambda each: each.index))
-        last = max(shown, key=lambda each: each.return_ or 0)
-        return Evidence(last.key, shown, result.conflict.anomaly, last.index, is_proof=False)
+        conflicting = tuple(sorted(result.conflict.operations, key=lambda each: each.index))
+        last = max(conflicting, key=lambda each: each.return_ or 0)
+        return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
     if overall.spent():
         return proof
     suspect = next(each for each in operations if each.index == proof.culprit) if proof else culprit
@@ -57,19 +57,19 @@ def counterexample(
         raise
     if order is None or order.dead_end is None:
         return proof
-    wrong, stuck = order.dead_end.operation, _stuck_point(model, order, order.dead_end)
-    if proof and (proof.anomaly != UNNAMED or len(proof.operations) <= LONG) and proof.culprit == wrong.index:
+    rejected, stuck = order.dead_end.operation, _stuck_point(model, order, order.dead_end)
+    if proof and (proof.anomaly != UNNAMED or len(proof.operations) <= LONG) and proof.culprit == rejected.index:
         return replace(proof, stuck=stuck)
     if proof and proof.anomaly != UNNAMED:
         return proof
-    begun = [each for each in operations if each.call < return_of(wrong) and each.outcome != "fail"]
+    begun = [each for each in operations if each.call < return_of(rejected) and each.outcome != "fail"]
     return Evidence(
-        wrong.key,
+        rejected.key,
         stuck.operations,
-        model.anomaly(wrong, begun, operations)[0] if len(operations) <= MANY else UNNAMED,
-        wrong.index,
+        model.anomaly(rejected, begun, operations)[0] if len(operations) <= MANY else UNNAMED,
+        rejected.index,
         states=tuple(each.state for each in stuck.states),
-        answers=allowed_answers(model, operations, wrong, overall),
+        answers=allowed_answers(model, operations, rejected, overall),
         stuck=stuck,
         is_proof=False,
     )
@@ -78,22 +78,22 @@ def counterexample(
 def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
     refusals = end.refusals[:STATES]
     named = [end.operation, *(each for it in refusals for each in (it.left_by, it.displaces) if each is not None)]
-    shown = {each.index: each for each in named}
+    selected = {each.index: each for each in named}
     for point in reversed(order.points):
-        if len(shown) < OPERATIONS and point.before != point.after:
-            shown.setdefault(point.operation.index, point.operation)
+        if len(selected) < OPERATIONS and point.before != point.after:
+            selected.setdefault(point.operation.index, point.operation)
     return StuckPoint(
         linearized=len(order.operations),
         states=tuple(_possible_state(model, each, end.operation) for each in refusals),
-        operations=tuple(shown[index] for index in sorted(shown)),
+        operations=tuple(selected[index] for index in sorted(selected)),
         order=[each.index for each in order.operations],
     )
 
 
-def _possible_state(model: Model, refusal: Refusal, wrong: Operation) -> PossibleState:
+def _possible_state(model: Model, refusal: Refusal, rejected: Operation) -> PossibleState:
     return PossibleState(
         state=state_text(model, refusal.state),
         produced_by=None if refusal.left_by is None else refusal.left_by.index,
-        expected="" if refusal.displaces else expected_text(model, refusal.state, wrong),
+        expected="" if refusal.displaces else expected_text(model, refusal.state, rejected),
         excludes=None if refusal.displaces is None else refusal.displaces.index,
     )

@@ -1,7 +1,7 @@
-"""Finds evidence for a register in columns, among the operations near the violation and those on the same values.
+"""Finds a counterexample for a columnar register, using only the values that occur near the violation.
 
-A read observes only the writes of its value. So operations on other values can be left out, and no `Operation` objects
-are created for them. A compare-and-set may add one more value at each step.
+A read observes only the writes of its value. Operations on other values can therefore be omitted, and need no
+`Operation` objects. This does not hold with compare-and-sets, each of which may bring in another value.
 """
 
 from bisect import bisect_left
@@ -23,29 +23,29 @@ from .find import evidence_for
 from .first_failure import CONFIGURATIONS, PER_OPERATION, culprit_at
 
 NEAR: Final = SIZES[-1] + 2 * LOOK_BACK
-"""How many of the last operations are looked at, at least: more than the largest part of excerpt.py has."""
+"""Number of operations before the violation whose values are used. It exceeds the largest window of excerpt.py."""
 
 
 def is_read_and_written(register: Register) -> bool:
-    """Whether nothing else is done to the register."""
+    """Return whether the register has only reads and writes."""
     return not register.columns.kind.tobytes().translate(None, bytes((READ, WRITE)))
 
 
 def culprit_in(history: History, register: Register, clock: Deadline) -> Operation | None:
-    """The operation at whose return the register was no longer linearizable; None if that was not found out."""
-    found = culprit_at(register.columns, clock.limits(CONFIGURATIONS + PER_OPERATION * len(register.rows)))
-    return None if found is None else history.at([register.rows[found]])[0]
+    """Return the register's culprit, or None if the search cannot locate it."""
+    row = culprit_at(register.columns, clock.limits(CONFIGURATIONS + PER_OPERATION * len(register.rows)))
+    return None if row is None else history.at([register.rows[row]])[0]
 
 
 def evidence_near(
     model: Model, history: History, register: Register, result: EngineResult, culprit: Operation | None, clock: Deadline
 ) -> Evidence | None:
-    """Evidence for a register that is not linearizable since the return of the culprit; None if none was confirmed."""
+    """Return a verified counterexample for the violation at the culprit's return, or None."""
     if culprit is None or culprit.return_ is None:
         return None
     columns = history.columns
     until = bisect_left(register.rows, culprit.return_, key=columns.call.__getitem__)
-    # The last read of all tells a write that is lost from one that was overwritten.
+    # The final read distinguishes a lost write from an overwritten one.
     final = (at for at in reversed(range(until, len(register.rows))) if register.columns.kind[at] == READ)
     last = [*register.rows[max(0, until - NEAR) : until], *(register.rows[at] for at in islice(final, 1))]
     values = {columns.values[number] for row in last for number in (columns.input[row], columns.output[row])}

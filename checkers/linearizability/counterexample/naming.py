@@ -1,4 +1,4 @@
-"""Names the anomaly that evidence shows, such as `stale read`, and adds operations that help people see it."""
+"""Names a counterexample's anomaly, such as `stale read`, and adds operations that help to explain it."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -24,47 +24,47 @@ CONTAINERS: Final = ("set", "queue", "bag", "stack", "priority-queue", "string")
 INSERTS: Final = ("add", "enqueue", "push", "append", "put")
 
 SHOWN: Final = 3
-"""How many refused operations are shown at most."""
+"""Maximum number of failed operations to show."""
 
 MANY: Final = 2_000
-"""Operations of an object from which on a name depends on the values in the evidence only."""
+"""Above this number of operations, naming considers only operations on the counterexample's values."""
 
 SUSPECTS: Final = 20
-"""How many of the last operations that were refused may be to blame."""
+"""Number of most recent failed operations that are tried as an explanation."""
 
 GLANCE: Final = replace(LOOK, configurations=2_000)
-"""For finding out whether they are."""
+"""The budget for checking whether they explain the violation."""
 
 ALIKE: Final = 10
-"""Of operations that look the same, so many of the first and of the last are looked at to name an anomaly."""
+"""In a large object, naming uses this many operations from each end of a group of identical operations."""
 
 
 def called(
     model: Model, operations: Sequence[Operation], evidence: Evidence, conflict: Conflict, clock: Deadline
 ) -> Evidence:
-    """The evidence with the name that fits it best: the model's, or else that of the engine.
+    """Name the counterexample's anomaly with the model, falling back to the name of the engine's conflict.
 
-    What was refused is not to blame for what is missing, even if the numbers would add up, nor for what one process
-    did by itself.
+    Failed operations are not offered as an explanation for lost data, even if the numbers would add up, or for a lock
+    that one process acquired twice.
     """
-    blame_refused = not conflict.anomaly.startswith(("lost", "acquired twice"))
-    found = with_anomaly(model, operations, evidence, clock, blame_refused=blame_refused)
+    try_failures = not conflict.anomaly.startswith(("lost", "acquired twice"))
+    named = with_anomaly(model, operations, evidence, clock, blame_refused=try_failures)
     unknown = unnamed(evidence.operations[0], (), ())[0]
-    return replace(found, anomaly=conflict.anomaly) if found.anomaly == unknown else found
+    return replace(named, anomaly=conflict.anomaly) if named.anomaly == unknown else named
 
 
 def with_anomaly(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline, *, blame_refused: bool = True
 ) -> Evidence:
-    """The evidence with the name of its anomaly and with the operations that explain it.
+    """Add the anomaly's name, explanatory operations, possible states and allowed responses to a counterexample.
 
-    An explaining operation constrains the others where the evidence stays evidence, and is only context elsewhere.
+    An explanatory operation becomes part of the proof if the proof still verifies. Otherwise it is marked as context.
     """
     culprit = next(each for each in operations if each.index == evidence.culprit)
     concerned = operations if len(operations) <= MANY else _concerned(model, operations, evidence)
-    name = unnamed if concerned is None else model.anomaly
-    kept = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
-    anomaly, explaining = name(culprit, kept, concerned or ())
+    classify = unnamed if concerned is None else model.anomaly
+    forms = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
+    anomaly, explaining = classify(culprit, forms, concerned or ())
     formerly = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
     suspects = _explaining_failures(model, operations, evidence, clock) if blame_refused else ()
     if witnessed := _with_returned_input(model, operations, evidence, suspects):
@@ -76,15 +76,15 @@ def with_anomaly(
         suspects = explaining_refusals(model, operations, culprit, clock)
         formerly = REFUSED if len(suspects) == 1 else ""
         explaining = (*explaining, *suspects[-SHOWN:])
-    found = replace(evidence, anomaly=anomaly, formerly=formerly)
+    named = replace(evidence, anomaly=anomaly, formerly=formerly)
     for operation in explaining:
-        if all(operation.index != other.index for other in found.operations):
-            more = tuple(sorted((*found.operations, operation), key=lambda each: each.index))
-            firm = replace(found, operations=more)
-            context = replace(firm, context=firm.context | {operation.index})
-            found = firm if is_evidence(model, operations, firm, clock) else context
-    states = tuple(sorted(map(model.describe_state, states_before(model, found, clock))))
-    return replace(found, states=states, answers=allowed_answers(model, operations, culprit, clock))
+        if all(operation.index != other.index for other in named.operations):
+            more = tuple(sorted((*named.operations, operation), key=lambda each: each.index))
+            extended = replace(named, operations=more)
+            context = replace(extended, context=extended.context | {operation.index})
+            named = extended if is_evidence(model, operations, extended, clock) else context
+    states = tuple(sorted(map(model.describe_state, states_before(model, named, clock))))
+    return replace(named, states=states, answers=allowed_answers(model, operations, culprit, clock))
 
 
 def _with_returned_input(
@@ -116,15 +116,15 @@ def _with_returned_input(
 def _explaining_failures(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
 ) -> tuple[Operation, ...]:
-    """Return failed operations with which the evidence would be linearizable. They are a hint, and prove nothing."""
+    """Return failed operations that would make the counterexample linearizable. They are a hint, not a proof."""
     if model.access is not None or model.name == "objects":
         return ()  # Registers and object stores name this themselves.
     end = when(evidence)
     refused = [each for each in operations if each.call < end and _changed_nothing(model, each)]
     if not refused:
         return ()
-    shown = {operation.index for operation in evidence.operations}
-    forms = [weakened(each) for each in refused if each.index not in shown]
+    included = {operation.index for operation in evidence.operations}
+    forms = [weakened(each) for each in refused if each.index not in included]
     if evidence.elements is not None and model.narrowed is not None:
         elements = {*map(canonical, evidence.elements)}
         forms = [form for form in forms if model.narrowed(form, elements) is not None]
@@ -133,22 +133,22 @@ def _explaining_failures(
     if result.validity is not Validity.VALID:
         return ()
     happened = {*result.order}
-    return tuple(each for each in refused if each.index in happened and each.index not in shown)[:SHOWN]
+    return tuple(each for each in refused if each.index in happened and each.index not in included)[:SHOWN]
 
 
 def _changed_nothing(model: Model, operation: Operation) -> bool:
-    """Whether the system said that an operation which may change something had not taken effect."""
+    """Return whether the operation is a mutator that the system reported as having no effect."""
     if operation.outcome == "fail":
         return not model.is_read(operation)
     if operation.f in ("pop", "dequeue", "add", "remove"):
-        return False  # Finding a container empty, or an element present or absent, is no refusal.
+        return False  # Finding a container empty, or an element present or absent, is not a rejection.
     return model.is_read(operation) and operation.outcome == "ok" and not model.is_read(weakened(operation))
 
 
 def _concerned(model: Model, operations: Sequence[Operation], evidence: Evidence) -> list[Operation] | None:
-    """Enough of the operations on the values of the evidence to name it; None if it is not known which these are.
+    """Select enough operations on the counterexample's values to name it. Return None if the model has no `access`.
 
-    Of those that look the same the first and the last ones, by the time when it went wrong.
+    Group identical operations, separately before and after the violation, and keep both ends of each group.
     """
     if model.access is None:
         return None
@@ -160,11 +160,11 @@ def _concerned(model: Model, operations: Sequence[Operation], evidence: Evidence
     groups: dict[object, list[Operation]] = {}
     for operation in operations:
         if operation.call < end:
-            given, output = operation.input, operation.output
-            on = output in values or given in values or (type(given) is tuple and not values.isdisjoint(given))
-            if on or (given is None and output is None):
-                groups.setdefault((operation.f, given, output, operation.outcome), []).append(operation)
+            input_, output = operation.input, operation.output
+            matches = output in values or input_ in values or (type(input_) is tuple and not values.isdisjoint(input_))
+            if matches or (input_ is None and output is None):
+                groups.setdefault((operation.f, input_, output, operation.outcome), []).append(operation)
         elif operation.input in values or operation.output in values:
             groups.setdefault((operation.f, operation.input, operation.output, None), []).append(operation)
-    some = {each.index: each for group in groups.values() for each in (*group[:ALIKE], *group[-ALIKE:])}
-    return sorted(some.values(), key=lambda each: each.index)
+    selected = {each.index: each for group in groups.values() for each in (*group[:ALIKE], *group[-ALIKE:])}
+    return sorted(selected.values(), key=lambda each: each.index)

@@ -1,4 +1,4 @@
-"""An index of which operations observe which others: `Model.observes`, without asking it for every pair."""
+"""Indexes the relation `Model.observes`, so that it need not be evaluated repeatedly for each pair of operations."""
 
 from collections.abc import Callable, Hashable, Sequence
 
@@ -8,10 +8,10 @@ from ...models.model import ANY, Model
 
 
 class Observation:
-    """Labels: an operation observes exactly those mutators whose label it has seen; `everything` stands for all labels.
+    """Records which mutators each operation of one object observes.
 
-    For operations of one object, by their positions. `label[position]` is None for a read. Once `spent()` is true, the
-    remaining operations are taken to observe everything, which is always safe.
+    Operation i observes mutator j if `seen[i]` contains `label[j]` or `everything`. A read's label is None. Once
+    `spent()` is true, the remaining operations are assumed to observe everything, which is always sound.
     """
 
     everything: Hashable = ("everything",)
@@ -34,10 +34,10 @@ class Observation:
                 else:
                     self.seen.append(() if access.reads is ANY else (("value", access.reads),))
             return
-        mutators = [place for place, operation in enumerate(operations) if not model.is_read(operation)]
+        mutators = [i for i, operation in enumerate(operations) if not model.is_read(operation)]
         self.label = [None] * len(operations)
-        for place in mutators:
-            self.label[place] = place
+        for i in mutators:
+            self.label[i] = i
         for operation in operations:
-            observed = (place for place in mutators if model.observes(operation, operations[place]))
+            observed = (i for i in mutators if model.observes(operation, operations[i]))
             self.seen.append((self.everything,) if spent() else tuple(observed))

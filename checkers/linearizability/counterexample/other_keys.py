@@ -1,4 +1,4 @@
-"""Finds out whether a value that nobody wrote to its key was written to another key."""
+"""Detects that a value which was never written to its key was written to a different key."""
 
 from dataclasses import replace
 from typing import Final
@@ -15,22 +15,23 @@ ANOTHER_KEY: Final = "value of another key"
 
 
 def with_other_keys(evidence: Evidence, history: History) -> Evidence:
-    """The evidence under its more exact name, if its value belongs to another key."""
+    """Refine the anomaly's name if the unexpected value belongs to a different key."""
     if evidence.anomaly == UNWRITTEN and write_to_another_key(history, evidence):
         return replace(evidence, anomaly=ANOTHER_KEY, formerly=UNWRITTEN)
     return evidence
 
 
 def write_to_another_key(history: History, evidence: Evidence) -> Operation | None:
-    """The last write of the value that the culprit found, if it began in time and all writes of it have one other key.
+    """Return the last write to a different key that could have supplied the culprit's value, or None.
 
-    A value that several keys get, or an empty one such as 0, may be equal by chance.
+    All writes of the value must have that one key. A value that is written to several keys, or an empty one such as 0,
+    may match by chance.
     """
     culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
-    found = _pair(culprit)[0] if culprit.f == "cas" else culprit.output
-    if not found or culprit.return_ is None:
+    observed = _pair(culprit)[0] if culprit.f == "cas" else culprit.output
+    if not observed or culprit.return_ is None:
         return None
-    writes = [each for each in given(history, found) if same(_written(each), found)]
+    writes = [each for each in given(history, observed) if same(_written(each), observed)]
     keys = {each.key for each in writes}
     if len(keys) != 1 or culprit.key in keys:
         return None

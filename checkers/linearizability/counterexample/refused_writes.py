@@ -1,4 +1,4 @@
-"""Finds the refused writes of a register that would explain a wrong answer, although nobody has read their value."""
+"""Finds failed register writes that would explain a violation, although their values were never read."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -14,19 +14,19 @@ from .confirm import LOOK
 from .excerpt import prefix
 
 MOST_SUSPECTS: Final = 20
-"""If more writes were refused before the answer, none is tried."""
+"""If there are more candidate writes, none is tried."""
 
 LONGEST: Final = 5_000
-"""Maximum number of operations of a register up to the answer."""
+"""Maximum number of operations in the prefix that is checked."""
 
 
 def explaining_refusals(
     model: Model, operations: Sequence[Operation], culprit: Operation, clock: Deadline
 ) -> tuple[Operation, ...]:
-    """Each refused write with which alone the register is linearizable, if it may have taken effect.
+    """Return each failed write that alone makes the register linearizable if it is allowed to take effect.
 
-    The answers after the culprit count too, until the register is overwritten: they may show that the value was not
-    there. Only writes that were refused since the last acknowledged change are tried. Nothing if a search gives up.
+    Responses after the culprit count too, until the register is overwritten, because they may rule out the value. Only
+    writes that failed since the last acknowledged change are tried. The result is empty if a search gives up.
     """
     assert model.access is not None
     assert culprit.return_ is not None
@@ -44,11 +44,11 @@ def explaining_refusals(
     known = prefix(model, relevant(model, operations), cut) if 0 < len(refused) <= MOST_SUSPECTS else []
     if not 0 < len(known) <= LONGEST:
         return ()
-    found = []
+    explaining = []
     for write in refused:
         together = sorted((*known, weakened(write)), key=lambda each: each.index)
         validity = choose.decide(model, together, clock.within(LOOK)).validity
         if validity is Validity.UNKNOWN:
             return ()
-        found += [write] * (validity is Validity.VALID)
-    return tuple(found)
+        explaining += [write] * (validity is Validity.VALID)
+    return tuple(explaining)

@@ -1,7 +1,7 @@
-"""Finds reads of a value that had certainly been replaced, in about linear time, however often values are written.
+"""Finds reads of a value that was certainly overwritten, in about linear time, even if values are written repeatedly.
 
-A read of v is stale if all writes of v had returned before an operation began that wrote or saw another value, and that
-one had returned before the read began.
+A read of v is stale if there is a *witness*: an operation that wrote or saw a different value, began after all writes
+that could supply v had returned, and returned before the read began.
 """
 
 from bisect import bisect_left
@@ -15,14 +15,13 @@ from ...models.model import ANY, Model
 from ...models.values import canonical
 
 Other = tuple[float, int, Hashable]
-"""When an operation returned, its place by call, and the value that was there then."""
+"""A possible witness: its return position, its index in call order, and the value that it left."""
 
 
 def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Operation, Operation] | None:
-    """The stale read that returned first, after the operation that shows that its value was gone.
+    """Return (witness, read) for the stale read that returned first, among the relevant operations of one object.
 
-    `operations` are the relevant ones of one object. None if there is no stale read, or the model is not as simple as a
-    register.
+    Return None if there is no stale read, or if the model is not register-like.
     """
     if model.access is None:
         return None
@@ -36,30 +35,30 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
     latest = {value: (calls, [*accumulate(ends, max)]) for value, (calls, ends) in written.items()}
     soonest = _soonest(operations, [each.reads if each.writes is ANY else each.writes for each in accesses])
     calls = [operation.call for operation in operations]
-    found: tuple[Operation, Operation] | None = None
+    earliest: tuple[Operation, Operation] | None = None
     for operation, access in zip(operations, accesses, strict=True):
         if operation.return_ is None or access.reads is ANY or access.reads not in latest:
             continue
-        if found is not None and found[1].return_ is not None and found[1].return_ < operation.return_:
+        if earliest is not None and earliest[1].return_ is not None and earliest[1].return_ < operation.return_:
             continue
         begun, ends = latest[access.reads]
         last = bisect_left(begun, operation.return_) - 1
         gone = ends[last] if last >= 0 else inf
         for end, place, value in soonest[bisect_left(calls, gone)] if gone < operation.call else ():
             if value != access.reads and end < operation.call:
-                found = operations[place], operation
+                earliest = operations[place], operation
                 break
-    return found
+    return earliest
 
 
-def _soonest(operations: Sequence[Operation], left: Sequence[Hashable]) -> list[tuple[Other, ...]]:
-    """For each place, of the operations from there on those two that returned first, with different values."""
+def _soonest(operations: Sequence[Operation], values: Sequence[Hashable]) -> list[tuple[Other, ...]]:
+    """For each suffix of `operations`, return its first operation to return, and the first with a different value."""
     soonest: list[tuple[Other, ...]] = [()]
-    for place in range(len(operations) - 1, -1, -1):
-        end, value = operations[place].return_, left[place]
+    for i in range(len(operations) - 1, -1, -1):
+        end, value = operations[i].return_, values[i]
         best = soonest[-1]
         if end is not None and value is not ANY:
-            best = _two(sorted([(end, place, value), *best], key=lambda other: other[0]))
+            best = _two(sorted([(end, i, value), *best], key=lambda other: other[0]))
         soonest.append(best)
     return soonest[::-1]
 

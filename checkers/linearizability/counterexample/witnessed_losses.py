@@ -36,7 +36,7 @@ MAX_ATTEMPTS: Final = 3
 def with_loss_first(
     model: Model, history: History, invalid_keys: Collection[Value], found: Sequence[Evidence], clock: Deadline
 ) -> list[Evidence]:
-    """If the first counterexample may be a stale read, put that of a witnessed loss before it."""
+    """If the first counterexample may be a stale read, look for a witnessed lost write and put it first."""
     if not found or found[0].anomaly not in MAYBE_STALE:
         return [*found]
     loss = next((each for each in found if each.anomaly == LOST), None) or _search(model, history, invalid_keys, clock)
@@ -52,10 +52,10 @@ def evidence_of_loss(
     model = model.knowing(operations)
     # Without the other reads, the counterexample cannot turn into that of an unrelated stale read.
     present = [each for each in relevant(model, operations) if each in witnesses or not model.is_read(each)]
-    found = from_named_conflict(model, operations, present, Conflict(LOST, witnesses), clock)
-    if found is None or found.anomaly not in (*MAYBE_STALE, UNNAMED):
-        return found
-    return replace(found, anomaly=LOST) if any(each.index == found.culprit for each in witnesses) else None
+    evidence = from_named_conflict(model, operations, present, Conflict(LOST, witnesses), clock)
+    if evidence is None or evidence.anomaly not in (*MAYBE_STALE, UNNAMED):
+        return evidence
+    return replace(evidence, anomaly=LOST) if any(each.index == evidence.culprit for each in witnesses) else None
 
 
 def _search(model: Model, history: History, keys: Collection[Value], clock: Deadline) -> Evidence | None:
@@ -80,7 +80,7 @@ def _search(model: Model, history: History, keys: Collection[Value], clock: Dead
 def _losses_in_register(
     model: Model, operations: Sequence[Operation], clock: Deadline
 ) -> Iterator[tuple[Operation, ...]]:
-    """Yield each acknowledged write, with a later compare-and-set that replaced an older value."""
+    """Yield (lost write, witness) pairs. The witness is a later compare-and-set that replaced an older value."""
     access = model.access
     assert access is not None
     completed = [each for each in operations if each.outcome == "ok"]
@@ -110,7 +110,7 @@ def _losses_in_register(
 def _losses_in_string(
     model: Model, operations: Sequence[Operation], clock: Deadline
 ) -> Iterator[tuple[Operation, ...]]:
-    """Yield each acknowledged write, with a read that lacks it and has an append that came after it."""
+    """Yield (lost write, witness) pairs. The witness is a read that lacks the write but contains a later append."""
     attempts = [each for each in operations if each.f != "get" and each.outcome != "fail"]
     writers = {str(each.input): each for each in attempts}
     if len(writers) < len(attempts) or "" in writers:

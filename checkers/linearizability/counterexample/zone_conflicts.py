@@ -1,17 +1,16 @@
-"""Registers with values that are written once: conflicts between the periods in which each was held, in linear time.
+"""Finds conflicts between the periods in which a register held its uniquely written values, in linear time.
 
-Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, for reads and writes: a value written
-once is held in one period without gaps, which reaches from the first moment at which one of the operations on it had
-returned (`first`) to the last at which one was called (`last`). Where first < last it is held all that time (a forward
-zone); otherwise there is a moment between last and first at which it is held (a backward zone). No two forward zones
-may overlap, and no backward zone may lie inside a forward one.
+Reads and writes follow Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4. A value that is
+written once is held for one contiguous period. Let `first` be the earliest return and `last` the latest call of the
+operations on it. If first < last, the value is held throughout that interval, a *forward zone*. Otherwise it is held at
+some instant between last and first, a *backward zone*. Forward zones must not overlap, and a backward zone must not lie
+inside a forward zone.
 
-Successful compare-and-sets extend this: a value that one consumed was followed at once by the value that it left. So
-the periods of a chain of values, from a blind write (or the initial value) on, follow each other without gaps, make
-one block, and have their order inside it.
+A successful compare-and-set links two values: the new one immediately follows the old one. A chain of such values,
+starting at a blind write or the initial value, forms a *block* with one zone and a fixed internal order.
 
-Only conflicts are found here. No conflict does not mean linearizable: compare-and-sets that answered False are not
-looked at, nor are values that were written more than once, nor whatever followed from one of those.
+The absence of conflicts does not prove linearizability. This module ignores compare-and-sets that returned False,
+values that were written more than once, and chains that start from such values.
 """
 
 from bisect import bisect_left, bisect_right
@@ -28,37 +27,36 @@ from ...models.model import ANY, Access, Model
 from ...models.values import canonical
 
 Conflict: TypeAlias = tuple[Operation, ...]
-"""Operations that no linearization can hold."""
+"""Operations that cannot all be linearized."""
 
 ENOUGH = 64
-"""How many conflicts are worked out: those of the shortest chains."""
+"""Maximum number of conflicts to return. Short chains are preferred."""
 
 
 def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
-    """Conflicts among the operations of one object, those of short chains first.
+    """Return conflicts among the operations of one object, short chains first.
 
-    Each is in the order of its operations' calls, and closed: with an operation that found a value it holds whoever may
-    have written that, and with an operation of unknown outcome one that found what it wrote. At most six operations for
-    reads and writes. None at all for a model whose operations have no `access`.
+    Each conflict is in call order and self-contained (see `_Values.close`). With only reads and writes, it has at most
+    six operations. The result is empty if the model has no `access`.
     """
     if model.access is None:
         return []
     values = _Values.of(model, operations)
-    blocks, found = _blocks(values)
-    found += _unwritten(values)
+    blocks, candidates = _blocks(values)
+    candidates += _unwritten(values)
     zones = []
     for block in blocks:
         zone, disorder = _walk(values, block)
-        found += disorder
+        candidates += disorder
         if not disorder and zone is not None:
             zones.append(zone)
-    found += _overlaps(zones)
-    place = {value: position for block in blocks for position, value in enumerate(block)}
+    candidates += _overlaps(zones)
+    depth = {value: position for block in blocks for position, value in enumerate(block)}
 
     def links(conflict: Conflict) -> int:
-        return sum({place.get(values.value_of(operation), 0) for operation in conflict})
+        return sum({depth.get(values.value_of(operation), 0) for operation in conflict})
 
-    return [values.close(conflict) for conflict in sorted(found, key=links)[:ENOUGH]]
+    return [values.close(conflict) for conflict in sorted(candidates, key=links)[:ENOUGH]]
 
 
 class _Values(Struct):
@@ -84,51 +82,53 @@ class _Values(Struct):
         return values
 
     def _add_pending_readers(self) -> None:
-        """Count a pending compare-and-set among the readers if it certainly happened: its value was found."""
+        """Count a pending compare-and-set as a reader if it certainly took effect, because its value was read."""
         work = list(self.readers)
         while work:
             value = work.pop()
             writers = self.writers.get(value, ())
             if self.is_unique(value) and writers and writers[0].return_ is None:
-                found = self.access[writers[0].index].reads
-                if found is not ANY:
-                    if found not in self.readers:
-                        work.append(found)
-                    self.readers.setdefault(found, []).append(writers[0])
+                expected = self.access[writers[0].index].reads
+                if expected is not ANY:
+                    if expected not in self.readers:
+                        work.append(expected)
+                    self.readers.setdefault(expected, []).append(writers[0])
 
     def is_writer(self, operation: Operation) -> bool:
         return self.access[operation.index].writes is not ANY
 
     def value_of(self, operation: Operation) -> Hashable:
-        """The value that held when the operation had taken effect."""
+        """Return the register's value just after the operation."""
         access = self.access[operation.index]
         return access.reads if access.writes is ANY else access.writes
 
     def close(self, conflict: Conflict) -> Conflict:
-        """The conflict with the writers of all values found in it, and with someone who found each pending write."""
+        """Extend the conflict with all writers of the values that it reads, and with a reader of each pending write."""
         closed: dict[int, Operation] = {}
-        found: set[Hashable] = set()
+        read_values: set[Hashable] = set()
         work = list(conflict)
         while work:
             for operation in work:
                 closed[operation.index] = operation
             reads = {access.reads: None for each in work if (access := self.access[each.index]).reads is not ANY}
-            found.update(reads)
+            read_values.update(reads)
             pending = (self.access[each.index].writes for each in work if each.return_ is None)
-            finders = [min(self.readers[value], key=returned) for value in pending if self._is_lonely(value, found)]
+            readers = [
+                min(self.readers[value], key=returned) for value in pending if self._is_lonely(value, read_values)
+            ]
             writers = [writer for value in reads for writer in self.writers.get(value, ())]
-            work = [each for each in (*writers, *finders) if each.index not in closed]
+            work = [each for each in (*writers, *readers) if each.index not in closed]
         return tuple(sorted(closed.values(), key=lambda each: each.index))
 
-    def _is_lonely(self, value: Hashable, found: Set[Hashable]) -> bool:
-        return value not in found and value in self.readers
+    def _is_lonely(self, value: Hashable, read_values: Set[Hashable]) -> bool:
+        return value not in read_values and value in self.readers
 
     def is_unique(self, value: Hashable) -> bool:
-        """Whether at most one operation can have put the value there."""
+        """Return whether the value has at most one source, counting the initial value as a source."""
         return len(self.writers.get(value, ())) + (value == self.initial) <= 1
 
     def happened(self, value: Hashable) -> bool:
-        """Whether the writer of the unique value certainly took effect."""
+        """Return whether the writer of a unique value certainly took effect."""
         return value in self.readers or self.writers[value][0].return_ is not None
 
 
@@ -143,20 +143,20 @@ Block: TypeAlias = list[Hashable]
 
 
 def _blocks(values: _Values) -> tuple[list[Block], list[Conflict]]:
-    """Chains of unique values from their blind writes on, and the conflicts seen while they are put together."""
+    """Return the blocks, and the conflicts between compare-and-sets that fork a chain or form a cycle."""
     follower: dict[Hashable, Hashable] = {}
     conflicts: list[Conflict] = []
     roots: list[Hashable] = [] if values.initial in values.writers else [values.initial]
     for value, (writer, *others) in values.writers.items():
         if others or value == values.initial or not values.happened(value):
             continue
-        found = values.access[writer.index].reads
-        if found is ANY:
+        expected = values.access[writer.index].reads
+        if expected is ANY:
             roots.append(value)
-        elif found not in follower:
-            follower[found] = value
-        elif values.is_unique(found):
-            conflicts.append((values.writers[follower[found]][0], writer))
+        elif expected not in follower:
+            follower[expected] = value
+        elif values.is_unique(expected):
+            conflicts.append((values.writers[follower[expected]][0], writer))
     blocks = []
     for root in roots:
         block = [root]
@@ -167,8 +167,8 @@ def _blocks(values: _Values) -> tuple[list[Block], list[Conflict]]:
 
 
 def _circles(values: _Values, follower: dict[Hashable, Hashable]) -> list[Conflict]:
-    """Chains that bite their own tail: each of the compare-and-sets needs what another one left."""
-    found: list[Conflict] = []
+    """Return cycles of compare-and-sets, in which each expects the value that the previous one writes."""
+    cycles: list[Conflict] = []
     seen: set[Hashable] = set()
     for start in follower:
         path: dict[Hashable, None] = {}
@@ -178,15 +178,20 @@ def _circles(values: _Values, follower: dict[Hashable, Hashable]) -> list[Confli
             path[value] = None
             value = follower[value]
         if value in path and all(map(values.is_unique, path)):
-            circle = list(path)[list(path).index(value) :]
-            found.append(tuple(values.writers[each][0] for each in circle))
-    return found
+            cycle = list(path)[list(path).index(value) :]
+            cycles.append(tuple(values.writers[each][0] for each in cycle))
+    return cycles
 
 
 class _Zone(Struct, frozen=True, dict=True):
-    """`first`: when one of the block's operations had returned; `last`: when all of them had been called; and whose.
+    """The zone of a block.
 
-    `members` are those of its operations that returned, in the order of their calls.
+    Attributes:
+        first: The earliest return position, or -1 for the initial value's block.
+        last: The latest call position.
+        returned: The operation that returned at `first`.
+        called: The operation that was called at `last`.
+        members: The block's completed operations, in call order.
     """
 
     first: float
@@ -201,20 +206,20 @@ class _Zone(Struct, frozen=True, dict=True):
 
     @cached_property
     def _earliest(self) -> list[Operation]:
-        """For each member, which of those from it on returned first."""
+        """For each suffix of `members`, the operation that returned first."""
         earliest: list[Operation] = []
         for member in reversed(self.members):
             earliest.append(member if not earliest else min(member, earliest[-1], key=returned))
         return earliest[::-1]
 
     def called_after(self, moment: float) -> tuple[Operation, ...]:
-        """The first to return of the members called after that moment; or else the last one called at all."""
-        place = bisect_right(self.members, moment, key=lambda member: member.call)
-        return (self._earliest[place],) if place < len(self.members) else self.limits
+        """Return the first member to complete among those called after `moment`, or `limits` if there is none."""
+        i = bisect_right(self.members, moment, key=lambda member: member.call)
+        return (self._earliest[i],) if i < len(self.members) else self.limits
 
 
 def _walk(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict]]:
-    """The zone of a block, or what contradicts its order; neither for an initial value that nobody found."""
+    """Return the block's zone, or a conflict with its internal order. An unread initial value has neither."""
     first, last = inf, -1.0
     first_of: Operation | None = None
     last_of: Operation | None = None
@@ -240,7 +245,7 @@ def _walk(values: _Values, block: Block) -> tuple[_Zone | None, list[Conflict]]:
 
 
 def _overlaps(zones: Sequence[_Zone]) -> Iterator[Conflict]:
-    """Pairs of zones that exclude each other: for each zone the one that reaches furthest of those begun before it."""
+    """Yield conflicts between zones. Compare each zone with the earlier forward zone that extends furthest."""
     forward = sorted((zone for zone in zones if zone.first < zone.last), key=lambda zone: zone.first)
     furthest: list[_Zone] = []
     for zone in forward:
@@ -256,11 +261,11 @@ def _overlaps(zones: Sequence[_Zone]) -> Iterator[Conflict]:
 
 
 def _exclude(around: _Zone, zone: _Zone) -> Conflict:
-    """The value of the zone around was found again after that of the other zone: by whom first, and the limits."""
+    """Return the operations that show a value of `around` both before and after a value of `zone`."""
     before = () if around.returned is None else (around.returned,)
     return (*before, *around.called_after(zone.first), *zone.limits)
 
 
 def returned(operation: Operation) -> float:
-    """When the operation had returned, or infinity."""
+    """Return the operation's return position, or infinity if it is pending."""
     return inf if operation.return_ is None else operation.return_

@@ -16,25 +16,27 @@ from ...models.values import canonical
 from .columns import Times, times_of
 
 LARGEST: Final = 2**61
-"""All integers are smaller than this, and so is all that is ever added to them. Other values have numbers from twice
-that on."""
+"""Bounds the magnitude of integer values, and the total added to them. Other values are encoded from `2 * LARGEST` up.
+"""
 
 EMPTY: Final = -2 * LARGEST
-"""The empty list; the others have the numbers below."""
+"""The encoding of the empty list. Other lists have lower numbers."""
 
 CHARACTERS: Final = 0x110000
-"""The number of characters in Unicode. In a list, a character stands as its code, such as 97 for `a`. All other
-elements get the numbers from here on."""
+"""The number of Unicode code points. In a list, a character is encoded as its code point, such as 97 for `a`. Other
+elements are numbered from here up.
+"""
 
 
 class CellColumns(Struct, frozen=True):
-    """Operations on an object whose state is a row of cells. Those with the same `code` have the same program.
+    """Operations on an object whose state is a row of cells. Operations with the same `code` share a program.
 
-    `instructions` has four numbers for each (what, cell, value, other cell), those of each code up to its number in
-    `ends`. `row` is what the cells hold at first. Lists have their elements in `elements`, each up to its number in
-    `list_ends`. Arrays of type `q` for `instructions` and `row`, and `i` for the others.
+    An instruction is four numbers: opcode, cell, value and other cell. `instructions` concatenates the programs, and
+    `ends[code]` is where one ends, counted in instructions. Likewise, `elements` concatenates the list constants, which
+    end at `list_ends`. `row` is the initial state. `instructions` and `row` have typecode `q`, and the other arrays
+    `i`.
 
-    For a register in cell 0, with three operations of which two have the same program:
+    For example, a register in cell 0 with three operations, two of which share a program:
 
         operation       write 5         read → 5       read → 5
         code            0               1              1
@@ -52,18 +54,18 @@ class CellColumns(Struct, frozen=True):
 
 
 def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1) -> CellColumns | None:
-    """Columns for a model whose step is said as programs; None for others, and where a program cannot say it.
+    """Compile the operations to programs. Return None if the model or one of the operations cannot be compiled.
 
-    Each program may be run `repeats` times. Raises HistoryError for an operation that the model does not understand.
+    Each program can run `repeats` times without overflow. Raise HistoryError for an operation that the model rejects.
     """
     step = model.step
     if not isinstance(step, CompiledStep) or step.agrees is not model.agrees:
         return None
-    numbers, first = _Numbers(LARGEST // repeats), step.cells(model.initial)
+    numbers, initial = _Numbers(LARGEST // repeats), step.cells(model.initial)
     codes: dict[tuple[int, ...], int] = {}
     try:
         code = array("i", [codes.setdefault(numbers.program(step.program(each)), len(codes)) for each in operations])
-        row = array("q", [numbers.value(first.get(name, step.rest)) for name in numbers.cells] or [0])
+        row = array("q", [numbers.value(initial.get(name, step.rest)) for name in numbers.cells] or [0])
     except NoProgramError:
         return None
     ends = array("i")
@@ -74,7 +76,7 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
 
 
 class _Numbers:
-    """What stands for cells, values and lists in programs. Raises NoProgramError where integers are too large."""
+    """Encodes cells, values and lists as integers. Raises NoProgramError if an integer could overflow."""
 
     def __init__(self, most_added: int) -> None:
         self._most_added = most_added
@@ -86,7 +88,7 @@ class _Numbers:
         self._added = 0
 
     def program(self, instructions: Sequence[Instruction]) -> tuple[int, ...]:
-        """Four numbers for each instruction."""
+        """Encode each instruction as four numbers."""
         numbers: list[int] = []
         cells = self.cells
         for each in instructions:
@@ -105,7 +107,7 @@ class _Numbers:
         return tuple(numbers)
 
     def value(self, value: object) -> int:
-        """The number of what a cell may hold."""
+        """Encode a cell value."""
         if type(value) is int:
             if abs(value) >= LARGEST:
                 raise NoProgramError

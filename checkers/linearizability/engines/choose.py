@@ -28,10 +28,10 @@ def decide(
     engine: str | None = None,
     stop: bytearray | None = None,
 ) -> EngineResult:
-    """Whether relevant operations of one object are linearizable, by the cheapest engine that applies, or that named.
+    """Check the relevant operations of one object with the named engine, or else with the cheapest applicable one.
 
-    Setting the only byte of `stop` from another thread ends a search. Raises InapplicableError if the engine named
-    does not apply.
+    Another thread can cancel the search by setting `stop[0]`. Raise InapplicableError if the named engine does not
+    apply.
     """
     problem, kind = Problem(model, operations), kind_of(model)
     limits = Limits(budget.seconds, budget.configurations, budget.bytes, budget.stop if stop is None else stop)
@@ -39,16 +39,18 @@ def decide(
         if BY_NAME[engine].decides not in ("", kind):
             raise InapplicableError(f"it does not support the model {model.name}")
         return replace(_by(BY_NAME[engine], problem, limits), choice="it was requested")
-    *first, last = (each for each in ENGINES if each.decides in ("", kind))
+    *first, last = (candidate for candidate in ENGINES if candidate.decides in ("", kind))
     declined = ""
-    for each in first:
+    for candidate in first:
         try:
-            result = _by(each, problem, replace(limits, seconds=limits.seconds and limits.seconds * each.share))
+            result = _by(
+                candidate, problem, replace(limits, seconds=limits.seconds and limits.seconds * candidate.share)
+            )
         except InapplicableError as why:
-            if each.decides and not declined:
-                declined = f"not {each.name}: {why}"
+            if candidate.decides and not declined:
+                declined = f"not {candidate.name}: {why}"
             continue
-        if result.validity is not Validity.UNKNOWN or each.share == 1:
+        if result.validity is not Validity.UNKNOWN or candidate.share == 1:
             break
     else:
         result = _by(last, problem, limits)
@@ -56,7 +58,7 @@ def decide(
 
 
 def with_conflict(model: Model, operations: Sequence[Operation], refuted: EngineResult) -> EngineResult:
-    """For an object that a search has refuted, the result of the specialist if it applies: that names the anomaly."""
+    """Rerun an invalid object with its specialized engine to name the anomaly. Return `refuted` if that fails."""
     kind = kind_of(model)
     specialist = next((each for each in ENGINES if kind and each.decides == kind), None)
     with suppress(InapplicableError):
@@ -66,26 +68,25 @@ def with_conflict(model: Model, operations: Sequence[Operation], refuted: Engine
 
 
 def decide_columns(register: Register, limits: Limits) -> EngineResult:
-    """Decide a register that is given as columns.
+    """Check a columnar register, and verify any linearization. May raise LimitReachedError.
 
-    A linearization is verified before it counts. An undecided register gets no reason here: it is searched again, with
-    its operations at hand. Raises LimitReachedError.
+    An unknown result has no reason, because the caller searches again with `Operation` objects.
     """
-    answer, engine, numbers = zones_and_search.decide_register(register.columns, limits)
+    result, engine, numbers = zones_and_search.decide_register(register.columns, limits)
     validity: Validity = Validity.UNKNOWN
     order: tuple[int, ...] = ()
-    if answer.valid is False:
+    if result.valid is False:
         validity = Validity.INVALID
-    elif answer.valid:
-        found = answer.order if engine == "zones" else array("i", map(numbers.__getitem__, answer.order))
-        if kernel.is_linearization(register.columns, found, limits):
-            validity, order = Validity.VALID, tuple(map(register.rows.__getitem__, found))
+    elif result.valid:
+        candidate = result.order if engine == "zones" else array("i", map(numbers.__getitem__, result.order))
+        if kernel.is_linearization(register.columns, candidate, limits):
+            validity, order = Validity.VALID, tuple(map(register.rows.__getitem__, candidate))
     native = kernel.NATIVE and validity is not Validity.UNKNOWN
-    return EngineResult(validity, order, "", answer.configurations, engine, _why(engine), native=native)
+    return EngineResult(validity, order, "", result.configurations, engine, _why(engine), native=native)
 
 
 def result_of(decision: kernel.Decision, linear: str = "") -> EngineResult:
-    """A decision of native code as a result. `linear` names the engine that decides without a search."""
+    """Convert a native decision to a result. `linear` names the engine if no search was needed."""
     engine = "search" if decision.needs_search else linear
     validity = _VALIDITY[decision.valid]
     order, partial = ((), decision.rows) if decision.valid is False else (decision.rows, ())

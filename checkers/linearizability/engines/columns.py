@@ -1,7 +1,6 @@
-"""Operations of one object as columns of integers, for the kernel.
+"""Encodes the operations of one object as integer columns for the kernel.
 
-Positions in the order of events stay as they are; operations keep their order, so that an operation's number is its
-place in the sequence that the columns were made from.
+Event positions and the order of operations are preserved. An operation's *number* is its index in the input sequence.
 """
 
 from array import array
@@ -21,14 +20,15 @@ NEVER: Final = 2**31 - 1
 """The return position of an operation of unknown outcome: it may take effect at any time after its call, or never."""
 
 READ, WRITE, CAS, DIFFERS = range(4)
-"""What an operation does to a register. `a` is the value found (of DIFFERS: not found), `b` the value left."""
+"""The kinds of register operation. Column `a` has the value read (for DIFFERS, ruled out), and `b` the value written.
+"""
 
 NOWHERE: Final = -1
-"""The number of a value that is never there, and the state after a step that is not possible."""
+"""Marks a missing value, and the result of an illegal step."""
 
 
 class Times(Struct, frozen=True):
-    """When operations were called and returned: arrays of type `i`, one element for each operation."""
+    """The call and return position of each operation, as arrays with typecode `i`."""
 
     call: "array[int]"
     return_: "array[int]"
@@ -48,7 +48,7 @@ class RegisterColumns(Struct, frozen=True):
     initial: int
 
     def step(self, state: int, operation: int) -> int:
-        """The number of the value after the operation, or NOWHERE if it is not possible."""
+        """Return the value number after the operation, or NOWHERE if the operation is illegal in this state."""
         kind = self.kind[operation]
         if kind == WRITE:
             return self.b[operation]
@@ -57,15 +57,14 @@ class RegisterColumns(Struct, frozen=True):
         return self.b[operation] if kind == CAS else state
 
     def is_pure(self, operation: int) -> bool:
-        """Whether the operation never changes the value."""
+        """Return whether the operation is read-only."""
         return self.kind[operation] in (READ, DIFFERS)
 
 
 class TableColumns(Struct, frozen=True):
-    """Operations on an object of any model. Those with the same `code` (type `i`) step alike.
+    """Operations on an object of any model. Operations with the same `code` (typecode `i`) have the same transitions.
 
-    `step(state, code)` gives the number of the state afterwards, or NOWHERE. `pure` holds, for each code, 1 if such an
-    operation never changes a state, else 0.
+    `step(state, code)` returns the next state's number, or NOWHERE. `pure[code]` is 1 if the operation is read-only.
     """
 
     times: Times
@@ -76,7 +75,7 @@ class TableColumns(Struct, frozen=True):
 
 
 def register_columns(model: Model, operations: Sequence[Operation]) -> RegisterColumns | None:
-    """Columns for a model whose operations have an `access`; None for one that is not as simple as a register."""
+    """Encode the operations using `model.access`. Return None if they are not plain register operations."""
     if model.access is None:
         return None
     numbers: dict[Hashable, int] = {canonical(model.initial): 0}
@@ -103,7 +102,6 @@ def _row(access: Access, numbers: dict[Hashable, int]) -> tuple[int, int, int] |
 
 
 def times_of(operations: Sequence[Operation]) -> Times:
-    """When the operations were called and returned."""
     call = array("i", [operation.call for operation in operations])
     returns = [NEVER if operation.return_ is None else operation.return_ for operation in operations]
     return Times(call, array("i", returns))
@@ -114,10 +112,10 @@ class TooManyStatesError(Exception):
 
 
 class Table(Struct):
-    """A model with numbers for its states, and for operations that differ only in who called them when.
+    """Numbers a model's states and operations. Operations that differ only in process and time share a code.
 
-    A nondeterministic model has a number for each set of states that it may be in. `step` raises TooManyStatesError
-    where there are more than `limit`, LimitReachedError where they take more than `bytes`, about.
+    For a nondeterministic model, a number identifies a set of possible states. `step` raises TooManyStatesError beyond
+    `limit` states, and LimitReachedError if their estimated size exceeds `bytes`.
     """
 
     model: Model
@@ -130,7 +128,7 @@ class Table(Struct):
     _codes: dict[Hashable, int] = {}
 
     def code(self, operation: Operation) -> int:
-        """The number of all operations that step like this one."""
+        """Return the code shared by all operations with the same transitions as this one."""
         known = operation.outcome == "ok"
         output = canonical(operation.output) if known else None
         key = operation.f, canonical(operation.input), self.model.beside(operation), known, output
@@ -140,14 +138,14 @@ class Table(Struct):
         return self._codes[key]
 
     def state(self, states: tuple[State, ...]) -> int:
-        """The number of this set of states."""
+        """Return the number of this set of states."""
         return self._number(frozenset(map(canonical, states)), states)
 
     def _number(self, key: frozenset[Hashable], states: tuple[State, ...]) -> int:
         if key not in self._state_numbers:
             if len(self.states) >= self.limit:
                 raise TooManyStatesError
-            self.held += OF_A_STATE + 2 * sum(map(getsizeof, states))  # as it is, and in canonical form
+            self.held += OF_A_STATE + 2 * sum(map(getsizeof, states))  # Counts the canonical copy too.
             if self.bytes is not None and self.held > self.bytes:
                 raise LimitReachedError(StopReason.MEMORY)
             self._state_numbers[key] = len(self.states)
@@ -155,29 +153,29 @@ class Table(Struct):
         return self._state_numbers[key]
 
     def is_half_full(self) -> bool:
-        """Whether there is no room for as many states as there are."""
+        """Return whether more than half of the state limit or memory limit is used."""
         return 2 * len(self.states) > self.limit or (self.bytes is not None and 2 * self.held > self.bytes)
 
     def step(self, state: int, code: int) -> int:
-        """The number of what may be the states after an operation with that code, or NOWHERE if there is none."""
+        """Return the number of the set of successor states, or NOWHERE if it is empty."""
         operation, after = self.operations[code], self.model.after
-        found = {canonical(each): each for before in self.states[state] for each in after(before, operation)}
-        return self._number(frozenset(found), tuple(found.values())) if found else NOWHERE
+        successors = {canonical(each): each for before in self.states[state] for each in after(before, operation)}
+        return self._number(frozenset(successors), tuple(successors.values())) if successors else NOWHERE
 
 
 STATES: Final = 1_000_000
-"""How many states of a model a table may hold."""
+"""Maximum number of model states in a table."""
 
 OF_A_STATE: Final = 500
-"""How many bytes a state takes in a table, about, beside itself."""
+"""Approximate table overhead per state, in bytes."""
 
 
 def table_columns(
     model: Model, operations: Sequence[Operation], states: int = STATES, limits: Limits = NO_LIMITS
 ) -> TableColumns:
-    """Columns for any model. Steps are worked out when they are asked for, by the same rules as in `Model.after`.
+    """Encode the operations of any model. Transitions are computed on demand with `Model.after`.
 
-    The states may take half of the bytes of the limits. Raises LimitReachedError where they do not suffice.
+    The states may use half of the memory limit. Beyond that, LimitReachedError is raised.
     """
     table = Table(model, states, None if limits.bytes is None else limits.bytes // 2)
     initial = table.state((model.initial,))
@@ -187,10 +185,9 @@ def table_columns(
 
 
 def _pure_codes(table: Table, initial: int, steps: int, limits: Limits) -> bytes:
-    """For each code, whether such an operation changes no state: because the model says so, or because none does.
+    """Return a flag per code: whether the model declares it a read, or it changes no reachable state.
 
-    The second is known only if all states can be reached in that many steps and in time, and fill no more than half of
-    the table.
+    The second test applies only if all states can be enumerated within `steps`, the time limit and half of the table.
     """
     hinted = bytes(map(table.model.is_read, table.operations))
     changes = bytearray(len(hinted))

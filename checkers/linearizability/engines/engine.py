@@ -1,7 +1,7 @@
 """The interface of an engine, which decides whether the operations of one object are linearizable.
 
-None of them is of outcome `fail`. An operation with `return_=None` may take effect at any time after its call, or
-never. One of outcome `info` with a `return_` took effect by then, with any output. Calls may share a position, and so
+An engine never receives failed operations. An operation with `return_=None` may take effect at any time after its call,
+or never. An `info` operation with a `return_` took effect by then, with any output. Calls may share a position, and so
 may returns.
 """
 
@@ -22,9 +22,9 @@ from .meter import Limits, StopReason
 
 
 class Conflict(Struct, frozen=True):
-    """Why an object is not linearizable: the name of the anomaly, and a few of the operations that take part in it.
+    """An anomaly that an engine found, with a few of the operations involved.
 
-    `elements` are those that it is about, if the object holds elements, as a set does.
+    For a collection such as a set, `elements` are the affected elements.
     """
 
     anomaly: str
@@ -33,13 +33,20 @@ class Conflict(Struct, frozen=True):
 
 
 class EngineResult(Struct, frozen=True):
-    """An engine's answer for the operations of one object.
+    """An engine's result for one object.
 
-    `order` holds the indexes of the operations of a linearization when it is valid. `reason` says why it is unknown,
-    and `reached`, where that is known, at the return of which operation the engine gave up. `work` counts the steps it
-    took. `engine` names it, `choice` says why it was taken, `native` whether native code gave the answer. `conflict` is
-    given by engines that know what went wrong, and `partial` by searches: the partial linearization that got furthest.
-    `limit` is the limit that ended an undecided search.
+    Attributes:
+        validity: Whether the object is linearizable.
+        order: The operation indexes of a linearization, if valid.
+        reason: The explanation of an unknown result.
+        work: The number of steps taken.
+        engine: The engine's name.
+        choice: The reason for choosing this engine.
+        conflict: The anomaly, if the engine can name it.
+        native: Whether native code produced the result.
+        reached: The index of the operation at whose return the engine stopped, if known.
+        partial: The partial linearization that got furthest in a search.
+        limit: The limit that ended an undecided search.
     """
 
     validity: Validity
@@ -57,14 +64,14 @@ class EngineResult(Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Problem:
-    """The operations of one object with their model, and the forms of them that several engines need."""
+    """One object's model and operations, with cached representations that several engines share."""
 
     model: Model
     operations: Sequence[Operation]
 
     @cached_property
     def register(self) -> RegisterColumns | None:
-        """The operations as columns; None unless they just read, write and compare."""
+        """The operations as register columns, or None if they are not plain register operations."""
         return register_columns(self.model, self.operations)
 
     @cached_property
@@ -77,7 +84,7 @@ Decider: TypeAlias = Callable[[Problem, Limits], EngineResult]
 """The function of an engine. It may raise InapplicableError, and LimitReachedError if it reaches a limit."""
 
 Solution: TypeAlias = "tuple[Operation, ...] | Conflict"
-"""A linearization, or why there is none."""
+"""A linearization, or a conflict that rules one out."""
 
 
 class InapplicableError(Exception):
@@ -85,9 +92,9 @@ class InapplicableError(Exception):
 
 
 def specialist(solve: Callable[[Model, Sequence[Operation]], Solution]) -> Decider:
-    """Make an engine of a function that decides one model in about linear time, or raises InapplicableError.
+    """Wrap a solver for one model as an engine. The solver takes about linear time, or raises InapplicableError.
 
-    In the operations that the function gets, no call position is a return position too.
+    It may assume that no call shares its position with a return.
     """
 
     def decide(problem: Problem, _limits: Limits) -> EngineResult:
@@ -100,14 +107,14 @@ def specialist(solve: Callable[[Model, Sequence[Operation]], Solution]) -> Decid
 
 
 def result_of_order(order: Sequence[Operation] | None, work: int) -> EngineResult:
-    """The result of an engine that has found this linearization, or that there is none."""
+    """Return a valid result with this linearization, or an invalid result if `order` is None."""
     if order is None:
         return EngineResult(Validity.INVALID, work=work)
     return EngineResult(Validity.VALID, tuple(operation.index for operation in order), work=work)
 
 
 def limit_reached(reason: StopReason, max_states: int | None) -> str:
-    """The limit that has ended an engine, in words."""
+    """Describe the limit that stopped an engine."""
     if reason is StopReason.CONFIGURATIONS:
         return f"the search reached {max_states} states"
     return {StopReason.TIME: "the time limit was reached", StopReason.MEMORY: "the memory limit was reached"}.get(

@@ -1,7 +1,7 @@
-"""The kernel: the engines that work on columns of integers, in native code where it was built, else in Python.
+"""The kernel: the engines that work on integer columns. It uses native code if available, and Python otherwise.
 
-Both give the same answers; which linearization they find, and how soon, may differ. The environment variable
-SPLITBRAIN_KERNEL=python turns native code off.
+Both give the same verdicts, but their speed and the linearization that they find may differ. Set the environment
+variable SPLITBRAIN_KERNEL=python to disable native code.
 """
 
 from array import array
@@ -34,7 +34,7 @@ else:
 _UNLIMITED: Final = 2**63
 
 AnyColumns: TypeAlias = RegisterColumns | TableColumns | CellColumns
-"""What can be searched."""
+"""The encodings that `search` accepts."""
 
 
 class Decision(Struct, frozen=True, gc=False):
@@ -50,21 +50,21 @@ class Decision(Struct, frozen=True, gc=False):
 
 
 def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, "array[int]"]:
-    """Operations in the order of their calls, with positions for times, and their numbers in the given ones (rank.py).
+    """Sort operations by call, and replace timestamps with positions (rank.py). Also return their original numbers.
 
-    There `call` and `return_` are times, of type `q`, in any unit and in any order. Raises LimitReachedError.
+    The input's `call` and `return_` have typecode `q`, in any unit and order. May raise LimitReachedError.
     """
     if not NATIVE:
         from .python import rank
 
         return rank.ranked(columns, Meter(limits))
     times = columns.times
-    given = columns.kind, columns.a, columns.b, times.call, times.return_
-    return _unpacked(columns, limits, *_kernel.rank(*given, *_limits(limits)))
+    arrays = columns.kind, columns.a, columns.b, times.call, times.return_
+    return _unpacked(columns, limits, *_kernel.rank(*arrays, *_limits(limits)))
 
 
 def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult | None:
-    """Decide a register whose values are written once, in linear time; None where that is not enough (zones.py)."""
+    """Check a register with uniquely written values in linear time (zones.py). Return None if zones do not suffice."""
     if not NATIVE:
         from .python import zones
 
@@ -82,9 +82,9 @@ def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult 
 
 
 def columns_of(model: Model, operations: Sequence[Operation], limits: Limits = NO_LIMITS) -> AnyColumns:
-    """The columns in which a search is the quickest: register, cells (native code only), or table.
+    """Return the fastest applicable encoding: register, cells (native code only), or table.
 
-    Raises TooManyStatesError, and LimitReachedError.
+    May raise TooManyStatesError or LimitReachedError.
     """
     return (
         register_columns(model, operations)
@@ -100,9 +100,9 @@ def search(
     way: SearchMethod = SearchMethod.ALL,
     patience: int = PATIENCE,
 ) -> SearchResult:
-    """Search for a linearization (wgl.py). Raises what the columns' `step` raises, and KeyboardInterrupt.
+    """Search for a linearization (wgl.py). Exceptions from the columns' `step` propagate, as does KeyboardInterrupt.
 
-    Without limits, a search by repair alone does not end where there is none.
+    Without limits, `SearchMethod.REPAIR` does not terminate on an invalid history.
     """
     if way is SearchMethod.SEGMENT or (way is SearchMethod.REPAIR and not isinstance(columns, RegisterColumns)):
         raise ValueError(f"{way.name} alone does not search these columns")
@@ -148,37 +148,34 @@ def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: 
 
 
 def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, Sequence[int]]:
-    """A smaller history that is linearizable exactly if this one is, and its operations' numbers in this (tighten.py).
+    """Return a smaller history with the same verdict, and its operations' original numbers (tighten.py).
 
-    A linearization of the smaller one is one of this. Raises LimitReachedError.
+    A linearization of the smaller history also linearizes the original. May raise LimitReachedError.
     """
     if NATIVE:
         return _unpacked(columns, limits, *_kernel.tighten(*_row(columns), *_limits(limits)))
     from .python import tighten
 
-    kept, call, return_ = tighten.tightened(columns, Meter(limits))
-    kind = array("B", map(columns.kind.__getitem__, kept))
-    a, b = array("i", map(columns.a.__getitem__, kept)), array("i", map(columns.b.__getitem__, kept))
-    return replace(columns, times=Times(array("i", call), array("i", return_)), kind=kind, a=a, b=b), kept
+    numbers, call, return_ = tighten.tightened(columns, Meter(limits))
+    kind = array("B", map(columns.kind.__getitem__, numbers))
+    a, b = array("i", map(columns.a.__getitem__, numbers)), array("i", map(columns.b.__getitem__, numbers))
+    return replace(columns, times=Times(array("i", call), array("i", return_)), kind=kind, a=a, b=b), numbers
 
 
 def is_linearization(columns: AnyColumns, order: Sequence[int], limits: Limits = NO_LIMITS) -> bool:
-    """Whether the order, of operation numbers, is a linearization; linear time, and nothing shared with the engines.
-
-    Raises LimitReachedError.
-    """
+    """Verify an order of operation numbers in linear time, independently of the engines. May raise LimitReachedError."""
     numbers = order if isinstance(order, array) else array("i", order)
     if isinstance(columns, TableColumns):
         step, code = cache(columns.step), columns.code
         return _follows(columns, lambda state, operation: step(state, code[operation]), order, Meter(limits))
     if isinstance(columns, CellColumns):
-        is_one, reason = _kernel.verify_cells(_programs(columns), numbers, *_limits(limits))
+        is_valid, reason = _kernel.verify_cells(_programs(columns), numbers, *_limits(limits))
     elif NATIVE:
-        is_one, reason = _kernel.verify(*_row(columns), numbers, *_limits(limits))
+        is_valid, reason = _kernel.verify(*_row(columns), numbers, *_limits(limits))
     else:
         return _follows(columns, columns.step, order, Meter(limits))
     _raise(reason)
-    return bool(is_one)
+    return bool(is_valid)
 
 
 def _follows(
@@ -200,17 +197,19 @@ def _follows(
 
 
 def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[array[int]] | None":
-    """The columns of the registers in a history (registers.hpp), of native code; None if an operation is malformed.
+    """Build the register columns of a history natively (registers.hpp). Return None if an operation is malformed.
 
-    Raises LimitReachedError.
+    May raise LimitReachedError.
     """
-    reason, well_formed, *found = _kernel.registers(*columns, *values, *_limits(limits))
+    reason, well_formed, *buffers = _kernel.registers(*columns, *values, *_limits(limits))
     _raise(reason)
-    return [_numbers(kind, raw) for kind, raw in zip("iiiiiBiiii", found, strict=True)] if well_formed else None
+    return (
+        [_numbers(typecode, raw) for typecode, raw in zip("iiiiiBiiii", buffers, strict=True)] if well_formed else None
+    )
 
 
 def reference_search(columns: CellColumns, limits: Limits = NO_LIMITS) -> bool | None:
-    """Whether at most 64 operations are linearizable, by the plain search of reference.hpp; None at a limit."""
+    """Return whether up to 64 operations are linearizable according to reference.hpp, or None at a limit."""
     configurations = _UNLIMITED if limits.configurations is None else limits.configurations
     valid, reason = _kernel.reference_search(_programs(columns), configurations, *_limits(limits))
     return None if reason else bool(valid)
@@ -235,11 +234,11 @@ def decide_registers(
 def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", limits: Limits) -> Iterator[Decision]:
     """Find linearizations of strings whose texts are written once, until a limit is reached. Native code only.
 
-    `rows` are those of one key after another, without failures. No decision is invalid (strings.hpp).
+    `rows` are grouped by key, and exclude failures. This never reports a key as invalid (strings.hpp).
     """
     columns = history.outcome, history.f, history.input, history.output, history.call, history.return_
-    given = *(take_rows(column, rows) for column in columns), rows, ends
-    return _decisions(*_kernel.decide_strings(given, tuple(history.values), *_limits(limits)))
+    arrays = *(take_rows(column, rows) for column in columns), rows, ends
+    return _decisions(*_kernel.decide_strings(arrays, tuple(history.values), *_limits(limits)))
 
 
 def _decisions(*raw: bytes) -> Iterator[Decision]:
@@ -275,11 +274,11 @@ def _unpacked(
 ) -> tuple[RegisterColumns, "array[int]"]:
     _raise(reason)
     meter = Meter(limits)
-    found = []
+    arrays = []
     for typecode, row in zip("Biiiii", rows, strict=True):
-        found.append(_numbers(typecode, row))
-        meter.look()  # Memory takes its time when it is first touched.
-    kind, a, b, call, return_, numbers = found
+        arrays.append(_numbers(typecode, row))
+        meter.look()  # Touching new memory can be slow.
+    kind, a, b, call, return_, numbers = arrays
     return replace(columns, times=Times(call, return_), kind=kind, a=a, b=b), numbers
 
 

@@ -19,9 +19,9 @@ class StopReason(IntEnum):
 
 
 class Limits(Struct, frozen=True):
-    """`seconds` of wall-clock time from when this is made, number of configurations, and bytes; None for no limit.
+    """Limits on wall-clock seconds (counted from creation), configurations and bytes. None means unlimited.
 
-    Setting the only byte of `stop` from another thread ends the search, within 50 milliseconds.
+    Another thread can cancel the search within 50 milliseconds by setting `stop[0]`.
     """
 
     seconds: float | None = None
@@ -32,7 +32,7 @@ class Limits(Struct, frozen=True):
 
     @property
     def left(self) -> float | None:
-        """How many seconds are left; None for no limit."""
+        """The remaining seconds, or None if unlimited."""
         return None if self.seconds is None else max(0.0, self.begun + self.seconds - monotonic())
 
 
@@ -40,11 +40,11 @@ NO_LIMITS: Final = Limits()
 
 
 class LimitReachedError(Exception):
-    """A limit was reached; its argument is the Reason."""
+    """A limit was reached. The argument is the `StopReason`."""
 
 
 class Meter:
-    """Raises LimitReachedError once a limit is reached; `watch` tells it how many bytes are held."""
+    """Raises LimitReachedError on cancellation, or at the time or memory limit."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -52,13 +52,13 @@ class Meter:
         self._held: Callable[[], int] | None = None
 
     def tick(self) -> None:
-        """Call it at every step: it looks now and then."""
+        """Count one step, and check the limits periodically."""
         self._ticks += 1
         if self._ticks % 64 == 0:
             self.look()
 
     def look(self) -> None:
-        """Raise LimitReachedError if a limit was reached or somebody wants to stop."""
+        """Raise LimitReachedError if a limit was reached or the search was cancelled."""
         limits = self._limits
         if limits.stop[0]:
             raise LimitReachedError(StopReason.STOPPED)
@@ -68,5 +68,5 @@ class Meter:
             raise LimitReachedError(StopReason.MEMORY)
 
     def watch(self, held: Callable[[], int]) -> None:
-        """From now on `held` knows how many bytes are held."""
+        """Set the function that reports the current memory use, in bytes."""
         self._held = held

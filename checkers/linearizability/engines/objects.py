@@ -1,7 +1,7 @@
-"""Splits a history in columns into its objects, and searches these with one `Operation` for each kind of operation.
+"""Splits a columnar history into objects, and searches them with one `Operation` per distinct operation.
 
-Most operations of a long history differ from an earlier one only in their process and times. The model is asked about
-each kind once.
+Most operations of a long history differ from an earlier one only in their process and times, so each distinct operation
+is translated only once.
 """
 
 from array import array
@@ -22,14 +22,14 @@ from .columns import TableColumns, Times, table_columns
 from .meter import Limits
 
 REPEATED: Final = 8
-"""A model without programs is searched here if there are at least this many operations for each kind."""
+"""A model without programs is searched here only if each distinct operation occurs this often on average."""
 
 STATES: Final = 2_000
-"""The number of its states at which that search gives up."""
+"""Maximum number of model states in that search."""
 
 
 class Objects(Struct, frozen=True):
-    """The rows of one object after another, without failures. `operations` counts the failures too."""
+    """History rows grouped by object, without failures. The counts in `operations` include failures."""
 
     keys: Sequence[Value]
     operations: Sequence[int]
@@ -37,30 +37,30 @@ class Objects(Struct, frozen=True):
     rows: "array[int]"
 
     def rows_of(self, place: int) -> "array[int]":
-        """The rows of the object at this place in `keys`."""
+        """Return the rows of the object `keys[place]`."""
         return self.rows[self.ends[place - 1] if place else 0 : self.ends[place]]
 
 
 def objects(model: Model, history: Columns) -> Objects:
-    """The objects in the order of first use, for a model whose partition depends on the key alone."""
+    """Group rows by object, in order of first use. The model's partition must depend only on the key."""
     of_rows, first = kinds(history.key)
-    places: dict[Value, int] = {}  # A key may have several numbers.
-    of_kinds = [places.setdefault(model.partition(each), len(places)) for each in history.operations(first)]
-    place = take_rows(array("i", of_kinds), of_rows)
-    rows, ends = grouped(place, len(places))
+    object_ids: dict[Value, int] = {}  # A key may have several numbers.
+    of_kinds = [object_ids.setdefault(model.partition(each), len(object_ids)) for each in history.operations(first)]
+    row_objects = take_rows(array("i", of_kinds), of_rows)
+    rows, ends = grouped(row_objects, len(object_ids))
     operations = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]
     happened = history.outcomes - {OUTCOMES.index("fail")}
     if happened != history.outcomes:
-        kept = rows_with(history.outcome, happened)
-        rows, ends = grouped(take_rows(place, kept), len(places))
-        rows = take_rows(kept, rows)
-    return Objects([*places], operations, ends, rows)
+        unfailed_rows = rows_with(history.outcome, happened)
+        rows, ends = grouped(take_rows(row_objects, unfailed_rows), len(object_ids))
+        rows = take_rows(unfailed_rows, rows)
+    return Objects([*object_ids], operations, ends, rows)
 
 
 def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limits) -> CellColumns | TableColumns | None:
-    """The rows of one object in the form for a search; None if that would take a step in Python for most of them.
+    """Encode one object's rows for a search. Return None if most of them would need a step in Python.
 
-    Raises TooManyStatesError, LimitReachedError, and HistoryError for an operation that the model does not understand.
+    May raise TooManyStatesError, LimitReachedError, or HistoryError for an operation that the model rejects.
     """
     kind, first = kinds(
         *(take_rows(each, rows) for each in (history.f, history.outcome, history.input, history.output))
@@ -77,7 +77,7 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
 
 def decide(columns: CellColumns | TableColumns, rows: "array[int]", limits: Limits) -> kernel.Decision:
     """Search one object, and verify the order that is found. Raises TooManyStatesError and LimitReachedError."""
-    answer = kernel.search(columns, limits)
-    order = array("i", answer.order)
-    is_rejected = answer.valid and not kernel.is_linearization(columns, order, limits)
-    return kernel.Decision(None if is_rejected else answer.valid, True, answer.configurations, take_rows(rows, order))
+    result = kernel.search(columns, limits)
+    order = array("i", result.order)
+    is_rejected = result.valid and not kernel.is_linearization(columns, order, limits)
+    return kernel.Decision(None if is_rejected else result.valid, True, result.configurations, take_rows(rows, order))

@@ -1,4 +1,4 @@
-"""The engine for every model: porcupine's search, with the steps of the model put in a table."""
+"""The fallback engine for any model: Porcupine's search, with memoized model steps."""
 
 from collections.abc import Hashable, Sequence
 
@@ -12,23 +12,23 @@ from .engine import EngineResult, Problem, limit_reached
 from .meter import Limits, StopReason
 
 OF_A_CONFIGURATION = 1_000
-"""How many bytes a configuration and what leads to it take, about."""
+"""Approximate bytes per configuration, including the path to it."""
 
 _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Validity.UNKNOWN}
 
 
 def decide(problem: Problem, limits: Limits) -> EngineResult:
-    """The engine: see `search`."""
+    """Run `search` on the simplified operations."""
     return search(problem.model, problem.simplified, Budget(limits.left, limits.configurations, limits.bytes))
 
 
 def search(model: Model, operations: Sequence[Operation], budget: Budget) -> EngineResult:
     """Decide by searching for a linearization (see porcupine/search.py). Exponential at worst."""
-    from ... import porcupine  # Few histories need it, and all would wait for it.
+    from ... import porcupine  # Rarely needed, so it should not slow down startup.
 
     table = _Table(model)
     history = [
-        # A client of its own for each: a pending operation ends its client, and any operation may be made pending.
+        # Use one client per operation: a pending operation ends its client, and any operation may be made pending.
         porcupine.Operation(position, table.number(operation), operation.call, None, operation.return_)
         for position, operation in enumerate(operations)
     ]
@@ -57,9 +57,9 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
 
 
 def _most(budget: Budget) -> int | None:
-    """How many configurations may be held."""
-    those = [budget.configurations, None if budget.bytes is None else budget.bytes // OF_A_CONFIGURATION]
-    return min((each for each in those if each is not None), default=None)
+    """Return the maximum number of configurations that the configuration and memory limits allow."""
+    limits = [budget.configurations, None if budget.bytes is None else budget.bytes // OF_A_CONFIGURATION]
+    return min((each for each in limits if each is not None), default=None)
 
 
 def _limit(reason: str | None, budget: Budget) -> StopReason:
@@ -71,7 +71,7 @@ def _limit(reason: str | None, budget: Budget) -> StopReason:
 
 
 class _Table:
-    """The model with numbers for states and for operations that differ only in who called them when."""
+    """Numbers states and operations, and memoizes steps. Operations that differ only in process and time are merged."""
 
     def __init__(self, model: Model) -> None:
         self.model = model
@@ -92,16 +92,16 @@ class _Table:
         return self.operation_numbers[key]
 
     def step(self, state: int, operation: int, _output: object) -> tuple[bool, int]:
-        found = self.steps.get((state, operation))
-        if found is None:
+        transition = self.steps.get((state, operation))
+        if transition is None:
             after = [
                 following
                 for before in self.states[state]
                 for following in self.model.after(before, self.operations[operation])
             ]
-            found = bool(after), self._state(tuple({canonical(each): each for each in after}.values()))
-            self.steps[state, operation] = found
-        return found
+            transition = bool(after), self._state(tuple({canonical(each): each for each in after}.values()))
+            self.steps[state, operation] = transition
+        return transition
 
     def _state(self, states: tuple[State, ...]) -> int:
         key = frozenset(map(canonical, states))

@@ -1,1 +1,1 @@
-"""The searches of the native kernel in Python: the same answers, used where native code was not built."""
+"""Python equivalents of the native engines. They give the same verdicts, and run if native code is unavailable."""
