@@ -37,7 +37,8 @@ def _fillers(name: str, history: History) -> Iterator[Operation]:
         value = first_of(history.initial, key)
         if name in _COUNTERS and type(value) is not int and value is not None:
             raise UsageError("the initial value of a counter must be an integer")
-        for each in (value or 0,) if name in _COUNTERS else elements(name, value):
+        inputs = (value or 0,) if name in _COUNTERS else elements(name, value)
+        for each in inputs:
             f = _COLLECTIONS.get(name, "add")
             yield Operation(index=-1, process=-1, f=f, key=key, input=each, outcome="ok", call=-2, return_=-1)
 

@@ -100,7 +100,9 @@ def _unknown(
 def _misshapen(checker: Checker, signatures: Signatures | None, history: History) -> OperationError | None:
     """Return the error for the first operation whose input or output does not match its signature, or None."""
     shaped = {f: each for f, each in (signatures or {}).items() if each != Signature(judged=each.judged)}
-    for operation in history if shaped else ():  # a long history in columns is not turned into objects without need
+    if not shaped:
+        return None  # Iterating would create an object for every row of a columnar history.
+    for operation in history:
         if operation.f in shaped and (error := _misfit(checker, shaped[operation.f], operation)):
             return error
     return None

@@ -390,7 +390,8 @@ def _objects(model: Model, history: History, known: ColumnarResult) -> dict[Valu
     objects: dict[Value, list[Operation]] = {}
     if known.keys and len(known.valid) == len(known.keys):
         return objects
-    for operation in _without(history, known.valid) if known.valid else history.operations:
+    remaining = _without(history, known.valid) if known.valid else history.operations
+    for operation in remaining:
         if operation.f not in model.functions:
             supported = ", ".join(sorted(model.functions))
             raise HistoryError(

@@ -311,7 +311,8 @@ class _Object:
         if not at:
             return
         each = each._replace(just_blind=False)
-        for other in (index,) if self.blind[index] else each.idle:
+        candidates = (index,) if self.blind[index] else each.idle
+        for other in candidates:
             operation = self.open[other]
             if self.blind[other] and operation.call < at:
                 for answers, left in self._steps(each, operation):
@@ -322,7 +323,9 @@ class _Object:
                             if other == index
                             else after._replace(done={**after.done, other: answers}).without(index)
                         )
-        for kind, calls in () if self.blind[index] else each.lost.items():
+        if self.blind[index]:
+            return
+        for kind, calls in each.lost.items():
             operation = self.kinds[kind]
             if self.blind[operation.index] and calls[0] < at:
                 for _, left in self._steps(each, operation):

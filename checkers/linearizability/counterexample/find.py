@@ -224,8 +224,9 @@ def _around(
 ) -> Iterator[Part]:
     indexes = {operation.index for operation in conflict.operations}
     if model.narrowed is not None and conflict.elements:
-        for elements in ((element,) for element in conflict.elements) if len(conflict.elements) > 1 else ():
-            yield _narrowed(model, present, indexes, elements)
+        if len(conflict.elements) > 1:
+            for element in conflict.elements:
+                yield _narrowed(model, present, indexes, (element,))
         yield _narrowed(model, present, indexes, conflict.elements)
         return
     closure = _depended_on(model, present, conflict.operations, SMALL, clock)

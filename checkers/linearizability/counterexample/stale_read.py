@@ -44,7 +44,9 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
         begun, ends = latest[access.reads]
         last = bisect_left(begun, operation.return_) - 1
         gone = ends[last] if last >= 0 else inf
-        for end, place, value in soonest[bisect_left(calls, gone)] if gone < operation.call else ():
+        if gone >= operation.call:
+            continue
+        for end, place, value in soonest[bisect_left(calls, gone)]:
             if value != access.reads and end < operation.call:
                 earliest = operations[place], operation
                 break

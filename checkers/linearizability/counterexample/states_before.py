@@ -42,7 +42,8 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
         if len(possible) > MOST or len(seen) * len(others) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
             return ()
         done, earlier, last = work.pop()
-        for state in (earlier,) if last is None else model.after(earlier, last):
+        states = (earlier,) if last is None else model.after(earlier, last)
+        for state in states:
             if (done, form := canonical(state)) in seen:
                 continue
             seen.add((done, form))

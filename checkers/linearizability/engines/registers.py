@@ -91,8 +91,9 @@ class Numbers:
         for place in distinct(history.f):
             kind[place] = _KINDS.get(str(values[place]), _NONE)
         present = {*types}
-        for place in _places(types, bool) if bool in present else ():
-            truth[place] = bool(values[place])
+        if bool in present:
+            for place in _places(types, bool):
+                truth[place] = bool(values[place])
         self.kind, self.truth = bytes(kind), bytes(truth)
         self.first, self.second = array("i", [NOWHERE]) * many, array("i", [NOWHERE]) * many
         if present <= SIMPLE and initial is None and len({*values}) == many:  # each has one number, and None the first

@@ -141,10 +141,11 @@ class _Search:
     def _minimized(self, violation: Part, deadlines: _Deadlines) -> Part:
         """The values that the violation needs, without their assigned pops."""
         elements = [replace(it, pop=None) if it.push.index in deadlines else it for it in violation.elements]
-        for element in elements if len(elements) <= SMALL else ():
-            others = [each for each in elements if each is not element]
-            if self._fails(Part(others, violation.empties), deadlines):
-                elements = others
+        if len(elements) <= SMALL:
+            for element in elements:
+                others = [each for each in elements if each is not element]
+                if self._fails(Part(others, violation.empties), deadlines):
+                    elements = others
         return Part(elements, violation.empties)
 
     def _earliest(self, part: Part) -> _Deadlines:
