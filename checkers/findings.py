@@ -74,7 +74,10 @@ def verdict(
 
 
 def _summary(findings: Sequence[ValueAnomaly]) -> str:
-    """Describe one anomaly for a headline. An integer is prefixed with "the value", so it does not look like a count."""
+    """Describe one anomaly for a headline.
+
+    An integer is prefixed with "the value", so it does not look like a count.
+    """
     first, *others = findings
     value = f"the value {first.value}" if type(first.value) is int else format_model_value(first.value)
     more = f" and {len(others):,} other value{'s' if others[1:] else ''}" if others else ""

@@ -128,7 +128,10 @@ def _title(checker: Checker) -> str:
 
 
 def _of_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
-    """Yield a checker's verdicts in a run. Input errors become verdicts, so that the run is still saved and reported."""
+    """Yield a checker's verdicts in a run.
+
+    Input errors become verdicts, so that the run is still saved and reported.
+    """
     try:
         if error := _misshapen(checker, signatures_of(checker, history), history):
             raise error

@@ -364,8 +364,8 @@ def _return(operation: Operation | None) -> float:
 def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
     """Explain an invalid or unknown result. Show times in seconds since `begin`, or omit them if it is None."""
     if result.conflict is not None:
-        indexes = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
-        return f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {indexes})"
+        ids = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
+        return f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {ids})"
     # Most registers are decided in columns, which do not record where the search stopped. Their counterexample shows
     # it.
     if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):

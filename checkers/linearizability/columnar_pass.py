@@ -132,7 +132,7 @@ def _judge_tags(history: Columns, clock: Deadline, known: ColumnarResult) -> Non
 
 
 def _suits(model: Model, history: History) -> bool:
-    """Return whether the model can be checked from the columns alone, and the history is long enough to benefit."""
+    """Return whether the columns suffice for this model, and the history is long enough to benefit."""
     kind = kind_of(model)
     return (
         kernel.NATIVE
@@ -167,7 +167,10 @@ def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Colum
 
 
 def _judge_strings(history: Columns, batch: objects.Objects, clock: Deadline, known: ColumnarResult) -> list[int]:
-    """Record the strings that the linear-time engine proves valid. Return the indices of the keys that need a search."""
+    """Record the strings that the linear-time engine proves valid.
+
+    Return the indices of the keys that need a search.
+    """
     to_search = []
     for index, decision in enumerate(kernel.decide_strings(history, batch.rows, batch.ends, clock.limits(0))):
         if decision.valid:

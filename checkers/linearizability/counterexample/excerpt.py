@@ -68,7 +68,10 @@ class Part(Struct, frozen=True):
 
 
 def prefix(model: Model, operations: Sequence[Operation], cut: int) -> list[Operation]:
-    """Return the operations called before position `cut`. Mutators open there become pending; open reads are dropped."""
+    """Return the operations called before position `cut`.
+
+    Mutators open there become pending; open reads are dropped.
+    """
     return [
         operation if operation.return_ is not None and operation.return_ < cut else weakened(operation)
         for operation in operations

@@ -48,7 +48,10 @@ class Reduction:
         )
 
     def start_from(self, indexes: set[int]) -> bool:
-        """Keep only the operations with these history indexes. If they prove no violation, do nothing and return False."""
+        """Keep only the operations with these history indexes.
+
+        If they prove no violation, do nothing and return False.
+        """
         subset = {i for i, operation in enumerate(self.operations) if operation.index in indexes}
         return self._take(subset)
 

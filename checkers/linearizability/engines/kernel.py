@@ -163,7 +163,10 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
 
 
 def is_linearization(columns: AnyColumns, order: Sequence[int], limits: Limits = NO_LIMITS) -> bool:
-    """Verify an order of operation numbers in linear time, independently of the engines. May raise LimitReachedError."""
+    """Verify an order of operation numbers in linear time, independently of the engines.
+
+    May raise LimitReachedError.
+    """
     numbers = order if isinstance(order, array) else array("i", order)
     if isinstance(columns, TableColumns):
         step, code = cache(columns.step), columns.code
