@@ -47,7 +47,7 @@ class ApplicationInjector(FaultInjector):
         """A fault has caught a request of this server. Begin the faults that wait for that."""
         for one in tuple(self.armed):
             if one.trigger.moment == "caught" and one.trigger.follows == unit:
-                self._go(one, server)
+                self._fire_trigger(one, server)
 
     def be_quiet(self, time: int) -> None:
         """End all faults, and let none hit anything for so long (nanoseconds)."""
@@ -62,12 +62,12 @@ class ApplicationInjector(FaultInjector):
         self._listener.began(unit)
         self._listener.ended(effect.unit)
 
-    def _carry_out(self, unit: Unit, effect: Effect) -> None:
+    def _apply(self, unit: Unit, effect: Effect) -> None:
         if unit.fault.family in REQUESTS:
             effect.kind = unit.fault.type
             self.requests.begin(unit.fault, unit.grudge, effect)
         else:
-            super()._carry_out(unit, effect)
+            super()._apply(unit, effect)
 
     def _end(self, number: int) -> bool:
         """A deployment always grants the whole grace period, so that a shorter one does not turn it into a kill."""

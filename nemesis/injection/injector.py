@@ -2,9 +2,10 @@
 
 The injector is independent of the runtime, which supplies primitives such as killing a server (`FaultPrimitives`).
 A `Unit` is a fault with resolved targets. Its id is `Fault.unit`.
+
+`TriggerMatcher` filters events, `ClusterObserver` tracks roles, and `ServerLifecycle` stops and restarts servers.
 """
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
@@ -14,34 +15,28 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
-from ..effects import add_losses, begin
-from ..family import CLOCKS, KILLS, PROCESSES, STORAGE
+from ..effects import begin
+from ..family import CLOCKS, PROCESSES
 from ..fault import Effect, Fault, FaultLocation, Trigger, TriggerEvent, Unit
-from ..loss import Loss
 from ..selection import tolerates
-from ..selectors import reference_in
 from .armed import ArmedFault
-from .cluster_state import PRIMARY_ROLES, ClusterState
+from .cluster_observer import ClusterObserver
 from .crash_point_selector import CrashPointSelector
 from .expected_exits import exceeds, excuse_of
 from .interface import Listener
-from .model_callbacks import bind_admin_inputs, bind_spare_check
 from .point_kinds import Point, kind_of
 from .points import Points
-from .primitives import FaultPrimitives, Named, ServerState, require
+from .primitives import FaultPrimitives, Named, require
+from .server_lifecycle import ServerLifecycle
 from .targets import resolve
 from .thread_suspender import ThreadSuspender
+from .trigger_matcher import TriggerMatcher
 
 ADMIN = "admin"
 """The name of the node that runs administrative operations."""
 
-RESTART_DELAY_NS = 1_000_000_000
-"""The delay before restarting a server whose exit is explained by a fault."""
-
 _FAILOVER_TRIGGER = Trigger(moment="role", node="primaries")
 """Watches for a new leader during an outage. It is compared by identity, and neither starts nor ends a fault."""
-
-_NEEDS_SIMULATOR = "this disk is real: use --mode simulated"
 
 
 class FaultInjector:
@@ -56,7 +51,7 @@ class FaultInjector:
 
     def __init__(
         self,
-        levers: FaultPrimitives,
+        primitives: FaultPrimitives,
         listener: Listener,
         *,
         groups: Mapping[str, str],
@@ -70,38 +65,36 @@ class FaultInjector:
         self.armed: list[ArmedFault] = []
         self.moments: set[TriggerEvent] = set()
         """The event kinds that the armed triggers wait for. The simulator reports only these and role changes."""
-        self.role_changes: list[tuple[int, str, str]] = []
-        """The time, server and new role of each observed role change."""
         self.points = Points()
         self._suspender: ThreadSuspender | None = None
-        self._logged_roles: dict[str, str] = {}
         self._active: dict[int, Unit] = {}
         self._deferred_units: set[int] = set()
         """Units whose trigger has fired, and whose start or end is scheduled."""
         self._targets: dict[int, tuple[str, ...]] = {}
         """Each unit's target nodes, for selectors such as `unit:3`."""
-        self._servers_with_data_loss: frozenset[str] = frozenset()  # Hit by `disk.loss` or `corruption` in this run.
-        self._leaders: dict[str, bool] = {}
-        """Every leader so far, the most recently elected last, and whether it was still leading when last observed."""
-        self._stopped_by: dict[str, int] = {}
-        """The last unit to kill or pause each server. Only the end of that unit resumes or restarts the server."""
-        self._exited: set[str] = set()
-        """Servers that exited without being killed, and await a restart."""
-        self._restarting: dict[str, int] = {}
-        """For each restarted server that does not serve yet, the unit that killed it."""
-        self._losing_power: set[str] = set()
-        self._primitives = levers
-        self._time = levers.time
-        self._servers = levers.servers
-        self._server_states = levers.servers.seen
+        self._primitives = primitives
+        self._time = primitives.time
+        self._servers = primitives.servers
+        self._server_states = primitives.servers.seen
         self._listener = listener
         self._groups = groups
-        self._clients = tuple(clients)
         self._model = model.among(groups)
         self._seed = seed
         self._may_exceed_model = beyond_tolerance
         self._units_exceeding_model: set[int] = set()
-        self._is_handwritten = by_hand
+        self._matcher = TriggerMatcher(primitives, self.effects, self._targets)
+        self._lifecycle = ServerLifecycle(primitives, groups, self._model, seed, self.effects)
+        self._observer = ClusterObserver(
+            primitives,
+            groups=groups,
+            clients=clients,
+            model=self._model,
+            is_handwritten=by_hand,
+            active=self._active,
+            targets=self._targets,
+            losing_power=self._lifecycle.losing_power,
+        )
+        self.role_changes = self._observer.role_changes
 
     def inject(
         self, fault: Fault, trigger: str | None = None, writes: str = "", place: FaultLocation | None = None
@@ -112,7 +105,7 @@ class FaultInjector:
         """
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
-            cluster = self._observe_cluster(trigger)
+            cluster = self._observer.observe(trigger)
             unit = resolve(fault, cluster, self._model, random, beyond_tolerance=self._may_exceed_model)
             if self._may_exceed_model and exceeds(unit, cluster, self._model):
                 self._units_exceeding_model.add(fault.unit)
@@ -128,7 +121,7 @@ class FaultInjector:
         effect = self.effects[fault.unit] = begin(unit, self._time.now)
         self._active[fault.unit] = unit
         self._targets[fault.unit] = unit.chosen
-        self._carry_out(unit, effect)
+        self._apply(unit, effect)
         if fault.until is not None and not fault.until_served:
             self._add_trigger(ArmedFault(fault, fault.until, ends=True))
         if unit.deposes:
@@ -145,15 +138,15 @@ class FaultInjector:
             self._subscribe_to_points(kind_of(fault.at.type))
         self._add_trigger(ArmedFault(fault, fault.at, ends=False))
 
-    def follow(self, aimer: CrashPointSelector | None, staller: ThreadSuspender | None = None) -> None:
-        """Count disk events until `heal`. `aimer` may add a fault at each point; `staller` suspends threads."""
-        self.points.begin(aimer)
-        if aimer is not None:
-            aimer.see(self._server_states, self._groups)
-            self._subscribe_to_points(*aimer.kinds)
-        if staller is not None:
-            self._suspender = staller
-            staller.join(self, self._primitives)
+    def follow(self, selector: CrashPointSelector | None, suspender: ThreadSuspender | None = None) -> None:
+        """Count disk events until `heal`. `selector` may add a fault at each point; `suspender` suspends threads."""
+        self.points.begin(selector)
+        if selector is not None:
+            selector.see(self._server_states, self._groups)
+            self._subscribe_to_points(*selector.kinds)
+        if suspender is not None:
+            self._suspender = suspender
+            suspender.join(self, self._primitives)
 
     def undo(self, unit: int) -> None:
         """Disarm or end a unit. A `crash` is permanent."""
@@ -169,21 +162,19 @@ class FaultInjector:
         self._deferred_units.clear()
         for unit_id in list(self._active):
             self._end(unit_id)
-        for name in sorted(self._exited):
-            self._restart_exited(name)
+        self._lifecycle.restart_all_exited()
 
     def exited(self, name: str) -> str:
         """Handle a server that exited without being killed. Return the fault family that explains the exit, or "".
 
-        The server restarts after `RESTART_DELAY_NS` if the exit is explained, and otherwise at `heal`. A server with a
+        The server restarts after a short delay if the exit is explained, and otherwise at `heal`. A server with a
         corrupted file stays down, because it would find the same corruption again.
         """
         self._servers.kill(name, "kill")
         if self.is_damaged(name):
             return "corruption"
-        self._exited.add(name)
-        if family := self.excuse(name):
-            self._time.call(RESTART_DELAY_NS, self._restart_exited, name)
+        family = self.excuse(name)
+        self._lifecycle.mark_exited(name, restarts_soon=bool(family))
         return family
 
     def is_damaged(self, name: str) -> bool:
@@ -193,9 +184,7 @@ class FaultInjector:
 
     def serves(self, name: str) -> None:
         """Record that a server is ready. If it is recovering from a kill, the kill's effect lasts until now."""
-        if name in self._restarting:
-            unit_id = self._restarting.pop(name)
-            self.effects[unit_id].stopped = self._time.now
+        self._lifecycle.mark_serving(name)
 
     def excuse(self, name: str) -> str:
         """Return the family of a fault that permits the server to exit, or "" (see `excuse_of`)."""
@@ -209,19 +198,16 @@ class FaultInjector:
 
     def roles(self) -> dict[str, str]:
         """Return the role that each live server reports for itself."""
-        return {name: server.believes() for name, server in self._live_servers().items()}
+        return {name: server.believes() for name, server in self._observer.live_servers().items()}
 
     def note_roles(self) -> None:
         """Update `role_changes`. This never affects target selection, so it can be called at any time."""
-        for name, server in self._server_states.items():
-            role = server.believes() if server.up else ""
-            if role != self._logged_roles.get(name):
-                self._log_role_change(name, role)
+        self._observer.log_roles()
 
     def at_point(self, name: str, point: Point) -> bool:
         """Count a traced server's visit to a point. Return whether it must stop there, because a fault is due."""
         point_triggers = (armed for armed in self.armed if armed.trigger.moment == "point")
-        matching = [armed for armed in point_triggers if self._matches(armed.trigger, point.site, name)]
+        matching = [armed for armed in point_triggers if self._matcher.matches(armed.trigger, point.site, name)]
         if self._suspender:
             self._suspender.see(name, point)
         due = self.points.reach(name, point, matching, self._time.now)
@@ -241,22 +227,22 @@ class FaultInjector:
             location = FaultLocation(
                 server=node.name, site=point.site, operation=point.operation, words=point.place, in_recovery=is_starting
             )
-            self._go(armed, node.name, location=location)
+            self._fire_trigger(armed, node.name, location=location)
         return self.armed != previously_armed
 
     def fire(self, moment: TriggerEvent, type_: str, node: Named) -> None:
         """Count an event for each matching trigger, and fire every trigger that reaches its `n`."""
         if moment == "role":
-            self._record_role(node.name, type_)
+            self._observer.record_role(node.name, type_)
         for armed in tuple(self.armed):
             trigger = armed.trigger
-            if trigger.moment != moment or not self._matches(trigger, type_, node.name):
+            if trigger.moment != moment or not self._matcher.matches(trigger, type_, node.name):
                 continue
-            if armed.fault.family == "upgrade" and not armed.ends and not self._are_all_serving():
+            if armed.fault.family == "upgrade" and not armed.ends and not self._observer.are_all_serving():
                 continue
             armed.seen += 1
             if armed.seen == trigger.n:
-                self._go(armed, node.name)
+                self._fire_trigger(armed, node.name)
 
     def fire_in_writes(self, writes: str, occurrences: int, node: Named) -> None:
         """Fire at most one trigger for a handler's write sequence, which has occurred `occurrences` times in this run.
@@ -265,12 +251,12 @@ class FaultInjector:
         """
         for armed in self.armed:
             trigger = armed.trigger
-            if trigger.moment != "writes" or not self._matches(trigger, writes, node.name):
+            if trigger.moment != "writes" or not self._matcher.matches(trigger, writes, node.name):
                 continue
             armed.seen += 1
             is_due = (armed.seen >= trigger.n) if trigger.type else (occurrences <= trigger.n)
             if is_due:
-                self._go(armed, node.name, writes)
+                self._fire_trigger(armed, node.name, writes)
                 return
 
     def administered(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
@@ -299,33 +285,27 @@ class FaultInjector:
         self.moments.clear()
         self.moments.update([armed.trigger.moment for armed in triggers])
 
-    def _matches(self, trigger: Trigger, type_: str, node: str) -> bool:
-        """Return whether an event passes the trigger's filters. The caller has already compared `moment`."""
-        if trigger.type not in ("", type_) or self._time.now < trigger.after:
-            return False
-        if trigger.follows is not None and trigger.follows not in self.effects:
-            return False
-        return not trigger.node or self._selects(trigger.node, node)
-
     def _add_trigger(self, armed: ArmedFault) -> None:
         """Arm a trigger. If it waits for a unit's start or end that has already happened, fire it at once."""
         trigger = armed.trigger
         if trigger.moment == "role":
-            for server in self._live_servers().values():
+            for server in self._observer.live_servers().values():
                 server.role = server.believes()  # Only later role changes count.
         self._set_armed([*self.armed, armed])
         predecessor = self.effects.get(-1 if trigger.follows is None else trigger.follows)
         if predecessor is None:
             return
         if trigger.moment == "start" or (trigger.moment == "stop" and predecessor.stopped):
-            self._go(armed, None)
+            self._fire_trigger(armed, None)
 
     def _fire_dependent_triggers(self, moment: TriggerEvent, unit_id: int) -> None:
         for armed in tuple(self.armed):
             if armed.trigger.moment == moment and armed.trigger.follows == unit_id:
-                self._go(armed, None)
+                self._fire_trigger(armed, None)
 
-    def _go(self, armed: ArmedFault, node: str | None, writes: str = "", location: FaultLocation | None = None) -> None:
+    def _fire_trigger(
+        self, armed: ArmedFault, node: str | None, writes: str = "", location: FaultLocation | None = None
+    ) -> None:
         """Fire a trigger: disarm it, then start or end its fault, immediately or after the trigger's `wait`."""
         if armed not in self.armed:
             return  # Another trigger's action has disarmed it.
@@ -360,31 +340,9 @@ class FaultInjector:
         else:
             self.inject(armed.fault, node)
 
-    def _selects(self, selector: str, name: str) -> bool:
-        if selector in ("primaries", "followers") and selector not in self._server_states:  # A server's name wins.
-            server = self._server_states.get(name)
-            if server is None or not server.up:
-                return False
-            is_leader = server.believes() in PRIMARY_ROLES
-            return is_leader if selector == "primaries" else not is_leader
-        reference = reference_in(selector)
-        if reference.kind == "role":
-            return self._role_of(name) == reference.name
-        if reference.unit is not None:  # For example, `unit:3`, `others:3` or `rest:3`.
-            targets = self._targets.get(reference.unit, ())
-            if reference.kind == "rest":
-                leaders_last = sorted(targets, key=lambda target: self._role_of(target) in PRIMARY_ROLES)
-                return name in leaders_last[1:]
-            return name in targets if reference.kind == "unit" else name not in targets
-        return name in [item.strip() for item in selector.split(",")]
-
-    def _role_of(self, name: str) -> str:
-        server = self._server_states.get(name)
-        return server.believes() if server is not None and server.up else ""
-
     # Starting and ending units
 
-    def _carry_out(self, unit: Unit, effect: Effect) -> None:
+    def _apply(self, unit: Unit, effect: Effect) -> None:
         """Apply a unit to its nodes and links."""
         fault, links = unit.fault, self._primitives.links
         if fault.family == "idle":
@@ -398,9 +356,9 @@ class FaultInjector:
         elif fault.family == "admin" and unit.input is not None:
             self._time.call(0, self._invoke_admin_operation, unit)
         elif fault.family != "stall":
-            self._stop_servers(unit, effect)
+            self._lifecycle.stop(unit, effect)
         if fault.family in ("disk.loss", "corruption"):
-            self._servers_with_data_loss |= set(unit.nodes)
+            self._observer.servers_with_data_loss |= set(unit.nodes)
         for src, dst in unit.grudge:
             if fault.family == "partition" and not fault.reject:
                 links.cut(src, dst, effect)
@@ -425,13 +383,13 @@ class FaultInjector:
             self._abandon_admin_operation(unit_id)
         if self._suspender:
             self._suspender.ended(unit_id)
-        if self._losing_power:
-            self._cut_power(unit)
+        if self._lifecycle.losing_power:
+            self._lifecycle.cut_power(unit)
         for name in unit.nodes:
             if unit.fault.family in PROCESSES:
                 require(self._primitives.resources, unit.fault.family).relieve(name, unit_id)
-            elif self._stopped_by.get(name) == unit_id:
-                self._resume_or_restart(name)
+            else:
+                self._lifecycle.release(name, unit_id)
         self._fire_dependent_triggers("stop", unit_id)
         return True
 
@@ -443,83 +401,6 @@ class FaultInjector:
                 clocks.drift(name, 0 if undo else amount)
             else:
                 clocks.jump(name, -amount if undo else amount)
-
-    def _stop_servers(self, unit: Unit, effect: Effect) -> None:
-        """Kill or pause the unit's servers. A power failure kills them after a delay, during which they still write."""
-        family = unit.fault.family
-        losses: list[Loss] = []
-        for name in unit.nodes:
-            self._stopped_by[name] = effect.unit
-            if family == "power":
-                self._servers.pause(name)
-                if reason := require(self._primitives.power, family).track_writes(name):
-                    effect.downgraded = f"{name} was only killed, since {reason}"
-                elif not self._model.traced and self._tolerates_torn_writes(name):
-                    effect.downgraded = f"no write is torn, since {_NEEDS_SIMULATOR}"
-                if unit.fault.rate and self._primitives.simulator:
-                    self._primitives.simulator.lose_all(name)
-                self._losing_power.add(name)
-                self._servers.resume(name)
-            elif family in KILLS:
-                self._servers.kill(name, family)
-                losses += self._damage_disk(name, effect)
-            else:
-                self._servers.pause(name)
-        add_losses(effect, losses)
-        if family == "power":
-            self._time.call(unit.fault.disk_stall, self._cut_power, unit)
-
-    def _tolerates_torn_writes(self, name: str) -> bool:
-        tolerance = self._model.tolerance(self._groups[name])
-        return tolerance.torn or tolerance.reorder
-
-    def _damage_disk(self, name: str, effect: Effect) -> Sequence[Loss]:
-        """Apply the fault to a killed server's files. Return the files that lost unsynced changes."""
-        family, power = effect.family, self._primitives.power
-        if family == "corruption":
-            damage = require(power, family).corrupt(name, stream(self._seed, family, str(effect.unit), name))
-            if damage:
-                effect.detail += f" (damaged {name}/{damage})"
-            else:
-                effect.count -= 1
-                effect.downgraded = f"{name} was only killed, since it has no data files"
-        elif self._primitives.disks:
-            return self._primitives.disks.lose_unsynced(name, family)
-        elif power and family in STORAGE:
-            if self._model.traced and family != "disk.loss":
-                return power.drop_writes(name)
-            reason = "no real server can lose its disk" if family == "disk.loss" else _NEEDS_SIMULATOR
-            effect.downgraded = f"{name} was only killed, since {reason}"
-        return ()
-
-    def _cut_power(self, unit: Unit) -> None:
-        unit_id = unit.fault.unit
-        names = [name for name in unit.nodes if name in self._losing_power and self._stopped_by.get(name) == unit_id]
-        self._losing_power.difference_update(names)
-        for name in names:
-            self._servers.kill(name, "power")
-        if names:
-            power = require(self._primitives.power, "power")
-            add_losses(self.effects[unit_id], [loss for name in names for loss in power.drop_writes(name)])
-
-    def _resume_or_restart(self, name: str) -> None:
-        unit_id = self._stopped_by.pop(name)
-        server = self._server_states[name]
-        if server.up:
-            self._servers.resume(name)
-            return
-        self._exited.discard(name)
-        self._servers.start(name)
-        if server.tries:  # It does not serve yet.
-            if name in self._restarting:
-                # It was killed again during startup, so the earlier kill's effect lasted until this one began.
-                self.effects[self._restarting[name]].stopped = self.effects[unit_id].started
-            self._restarting[name] = unit_id
-
-    def _restart_exited(self, name: str) -> None:
-        if name in self._exited and name not in self._stopped_by:
-            self._exited.remove(name)
-            self._servers.start(name)
 
     def _invoke_admin_operation(self, unit: Unit) -> None:
         """Invoke the unit's operation under the number `-1 - unit_id`, unless the unit has already ended."""
@@ -534,62 +415,3 @@ class FaultInjector:
         if admin is not None and admin.open == -1 - unit_id:
             self.effects[unit_id].detail += ": info"
             admin.discard()
-
-    # Cluster state for target selection
-
-    def _live_servers(self) -> dict[str, ServerState]:
-        return {name: server for name, server in self._server_states.items() if server.up}
-
-    def _log_role_change(self, name: str, role: str) -> None:
-        self._logged_roles[name] = role
-        self.role_changes.append((self._time.now, name, role))
-
-    def _record_role(self, name: str, role: str) -> None:
-        if role != self._logged_roles.get(name):
-            self._log_role_change(name, role)
-        is_leader = role in PRIMARY_ROLES
-        if is_leader and not self._leaders.get(name):
-            self._leaders.pop(name, None)  # Move a re-elected leader to the end.
-        if is_leader or name in self._leaders:
-            self._leaders[name] = is_leader
-
-    def _are_all_serving(self) -> bool:
-        cluster = self._observe_cluster(None)
-        return cluster.up - cluster.paused - cluster.starting == set(self._groups)
-
-    def _observe_cluster(self, trigger_node: str | None) -> ClusterState:
-        """Record every server's current role, and return the cluster's state."""
-        live = self._live_servers()
-        roles = {name: server.believes() for name, server in live.items()}
-        start_attempts: dict[str, int] = {}
-        if not self._is_handwritten:
-            start_attempts = {name: server.tries for name, server in live.items() if server.tries}
-        serving = frozenset(roles).difference(self._losing_power, start_attempts)
-        # From its second start attempt on, a server is in neither set, so it is not killed again.
-        starting = frozenset(name for name, attempts in start_attempts.items() if attempts == 1) - self._losing_power
-        for name in self._groups:
-            self._record_role(name, roles.get(name, ""))
-        nodes_by_family: defaultdict[str, frozenset[str]] = defaultdict(frozenset)
-        for unit in self._active.values():
-            if unit.nodes:
-                nodes_by_family[unit.fault.family] |= {*unit.nodes}
-        return ClusterState(
-            groups=self._groups,
-            clients=self._clients,
-            up=serving | starting,
-            starting=starting,
-            paused=frozenset(name for name, server in live.items() if server.blocked),
-            roles=roles,
-            leaders=tuple(self._leaders),
-            trigger=trigger_node,
-            spare=bind_spare_check(self._model, self._model.spare, live),
-            spare_disk=bind_spare_check(self._model, self._model.spare_disk, live),
-            crashed=nodes_by_family["crash"],
-            lost=self._servers_with_data_loss,
-            drifting=nodes_by_family["clock.drift"],
-            jumped=nodes_by_family["clock.jump"],
-            hampered={family: nodes for family, nodes in nodes_by_family.items() if family in PROCESSES},
-            hit=self._targets,
-            sent=self._primitives.sent,
-            administer=bind_admin_inputs(self._model, self._primitives.admin, live),
-        )

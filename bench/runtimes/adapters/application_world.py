@@ -25,7 +25,7 @@ from ..tracer.interceptor import Interceptor
 from .application_contract import CUT_SHORT, QUIET_FILE
 from .first_start import FirstStart
 from .runtime import AdapterRuntime
-from .server import POLL_INTERVAL, Server
+from .server import POLL_INTERVAL
 from .simulated_backend import VirtualTime
 from .traced_server import TracedServer
 
@@ -55,6 +55,9 @@ class ApplicationWorld(AdapterRuntime):
             self._workspace.path,
             lambda name: self._clock.spawn(self._servers[name].start),
         )
+        if is_compose_file(setting.test.system):
+            advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
+            self._diagnostics.readiness_advice = advice
         self._failed_start: CrashError | None = None
         self._has_served = self._needs_start_control = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
@@ -122,7 +125,7 @@ class ApplicationWorld(AdapterRuntime):
         if skipped:
             sentence = f"{', '.join(skipped)} did not run, because {reason}"
             if len(skipped) == len(checks):
-                self._objection = "unknown", sentence
+                self._final_checks.objection = "unknown", sentence
             else:
                 self._notes.append(sentence)
         self._clock.sleep(SETTLE)
@@ -132,10 +135,6 @@ class ApplicationWorld(AdapterRuntime):
         if self._unfinished:
             return f"{next(iter(self._unfinished.values()))} timed out: raise --timeout or `within`"
         return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
-
-    def _why(self, server: Server) -> str:
-        advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
-        return super()._why(server) + advice * is_compose_file(self._backend.setting.test.system)
 
     def _soon(self, function: Callable[..., None], *arguments: object) -> None:
         """Have the main loop make a call. No server can be killed or started in the middle of a delivery."""

@@ -1,0 +1,230 @@
+"""Tracks each client's operation from its invocation to its response or timeout.
+
+A thread runs one operation at a time. As in Jepsen, it gets a new client and process number after an unknown outcome.
+Times are in nanoseconds.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError, HistoryError, SplitbrainError
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.histories.journal import Journal
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.histories.value import to_key, to_value
+from splitbrain.reports.formatting.text import encodable
+from splitbrain.support.units import SECOND, length_of
+from splitbrain.systems.system import System
+
+from ..checking.live_check import LiveChecker
+from ..definition.generators import (
+    Generator,
+    Request,
+    Update,
+)
+from ..definition.test import Test
+from ..definition.workload import Workload
+from ..runtimes.actions import (
+    Action,
+    Completed,
+    Discard,
+    Invoke,
+)
+from .controllers.plan_clock import NEVER
+from .fault_phase import FaultPhase
+from .patient_clients import ExtendedTimeouts
+from .phase import Phase
+from .recovery import Recovery
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class OpenOperation(Struct, frozen=True):
+    """An invoked operation without a completion. `generator` requested it, and is notified when it completes."""
+
+    thread: int
+    op: Invocation
+    deadline: int
+    generator: Generator
+
+
+class ClientPool:
+    """Writes operations to `journal`, and appends the actions for the runtime to `outbox`.
+
+    `phases` is a live view of the runner's remaining phases. `faults` and `recovery` are notified of each success.
+    """
+
+    def __init__(
+        self,
+        test: Test,
+        system: System,
+        workload: Workload,
+        journal: Journal,
+        *,
+        outbox: list[Action],
+        extended_timeouts: ExtendedTimeouts,
+        phases: Sequence[Phase],
+        faults: FaultPhase,
+        recovery: Recovery,
+    ) -> None:
+        self.free_threads = list(range(test.clients))
+        self.open: dict[int, OpenOperation] = {}
+        self.invoked_count = 0
+        self.next_deadline = NEVER
+        self.request_timeouts: dict[int, int] = {}
+        """By operation, the timeout of each request that sets its own and has had no response."""
+        # Explicit requests come from a shrunk run, which needs all of them.
+        stops_at_violation = test.heal_on_violation and not test.requests
+        self.live_checker = LiveChecker(workload.checkers, False) if stops_at_violation else None
+        self._timeout_limits: dict[int, int] = {}
+        """The timeout of each active `clients.timeout` fault, by unit id."""
+        self._process_of_thread = list(range(test.clients))
+        self._thread_count = test.clients
+        self._workload_name = test.workload
+        self._is_read = None if system.database is None else workload.changes_nothing
+        self._journal = journal
+        self._outbox = outbox
+        self._extended_timeouts = extended_timeouts
+        self._phases = phases
+        self._faults = faults
+        self._recovery = recovery
+
+    def invoke(self, request: Request, phase: Phase, now: int) -> None:
+        """Invoke a request on the thread that it names, or else on the first free thread."""
+        try:
+            key, argument = to_key(request.key), to_value(request.input)
+        except HistoryError as problem:
+            raise ContractError(f"workload {self._workload_name} asked for {request.f}: {problem}") from None
+        thread = self.free_threads[0] if request.thread is None else request.thread
+        self.free_threads.remove(thread)
+        if request.new_client:
+            self.renew(thread)
+        op = Invocation(
+            operation=self.invoked_count,
+            process=self._process_of_thread[thread],
+            f=request.f,
+            key=key,
+            input=argument,
+            time=now,
+            node=f"c{thread}",
+        )
+        self.invoked_count += 1
+        deadline = phase.deadline(thread, now)
+        if request.timeout and phase.name == "faults":
+            self.request_timeouts[op.operation] = length_of("timeout", request.timeout)
+            deadline = now + self.request_timeouts[op.operation]
+        pending = self.open[op.operation] = OpenOperation(thread, op, deadline, phase.generator)
+        if (deadline := self._deadline(pending)) < self.next_deadline:
+            self.next_deadline = deadline
+        try:
+            self._record(op)
+        except HistoryError as problem:
+            raise ContractError(f"workload {self._workload_name} asked for {op.f}: {problem}") from None
+        self._outbox.append(Invoke(thread, op))
+        self.call_workload(phase.generator.update, Update(thread, op))
+
+    def respond(self, response: Completed, now: int) -> None:
+        """Complete an open operation with its client's response."""
+        op = self.open[response.operation].op
+        self.request_timeouts.pop(op.operation, None)
+        error = None if response.error is None else encodable(response.error)
+        outcome = response.outcome
+        if outcome == "info" and self._is_read and self._is_read(op):
+            outcome = "fail"  # It does not matter whether an abandoned read was executed.
+        try:
+            output = to_value(response.output)  # The form in which it will be read back from the journal.
+        except HistoryError as problem:
+            raise _malformed_response(op, problem) from None
+        self._complete(op.operation, outcome, output, error, now)
+
+    def expire(self, now: int, *, is_healed: bool) -> None:
+        """Complete each operation past its deadline with an unknown outcome, unless a fault extends its timeout."""
+        for operation, pending in list(self.open.items()):
+            if self._deadline(pending) > now:
+                continue
+            if not self._timeout_limits and (
+                extended := self._extended_timeouts.deadline(pending.thread, pending.op, now)
+            ):
+                self.open[operation] = replace(pending, deadline=extended)
+                self._find_next_deadline()
+            else:
+                if is_healed:
+                    self._extended_timeouts.given_up(pending.op)
+                waited = (now - pending.op.time) / SECOND
+                self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
+
+    def renew(self, thread: int) -> None:
+        """Give a thread a new client and an unused process number. Process p belongs to thread `p % clients`."""
+        self._process_of_thread[thread] += self._thread_count
+        self._outbox.append(Discard(thread))
+
+    def limit_timeout(self, unit_id: int, timeout: int) -> None:
+        """Apply a `clients.timeout` fault to all operations, including the open ones."""
+        self._timeout_limits[unit_id] = timeout
+        self._find_next_deadline()
+
+    def remove_timeout_limit(self, unit_id: int) -> None:
+        if self._timeout_limits.pop(unit_id, None) is not None:
+            self._find_next_deadline()
+
+    def reset_deadlines(self, deadline: int) -> None:
+        """Remove all timeout limits, and give every open operation this deadline."""
+        self._timeout_limits.clear()
+        for operation, pending in self.open.items():
+            self.open[operation] = replace(pending, deadline=deadline)
+        self._find_next_deadline()
+
+    def call_workload(self, method: Callable[[T], R], argument: T) -> R:
+        """Call the workload's code, which may be a user's, and report its exceptions as ContractError."""
+        try:
+            return method(argument)
+        except SplitbrainError:
+            raise
+        except Exception as error:
+            raise ContractError(f"workload {self._workload_name}: {type(error).__name__}: {error}") from error
+
+    def _complete(self, operation: int, outcome: Outcome, output: Value, error: str | None, now: int) -> None:
+        pending = self.open.pop(operation)
+        if self._deadline(pending) == self.next_deadline:
+            self._find_next_deadline()
+        completion = Completion(
+            operation=operation, process=pending.op.process, outcome=outcome, output=output, time=now, error=error
+        )
+        try:
+            self._record(completion)
+        except HistoryError as problem:
+            raise _malformed_response(pending.op, problem) from None
+        if outcome == "ok":
+            self._recovery.succeeded(pending.op, now)
+            self._faults.succeeded()
+        abandons_session = outcome == "fail" and self._phases and self._phases[0].renews_sessions()
+        if outcome == "info" or abandons_session:
+            # The operation may still take effect (or its session is abandoned):
+            # neither its process nor its client may be used again.
+            self.renew(pending.thread)
+        self.free_threads.append(pending.thread)
+        self.call_workload(pending.generator.update, Update(pending.thread, pending.op, completion))
+
+    def _record(self, event: Invocation | Completion) -> None:
+        self._journal.write(event)
+        if self.live_checker is not None:
+            self.live_checker.event(event)
+
+    def _deadline(self, pending: OpenOperation) -> int:
+        if self._timeout_limits:
+            return min(pending.deadline, pending.op.time + min(self._timeout_limits.values()))
+        return pending.deadline
+
+    def _find_next_deadline(self) -> None:
+        self.next_deadline = NEVER
+        for pending in self.open.values():
+            if (deadline := self._deadline(pending)) < self.next_deadline:
+                self.next_deadline = deadline
+
+
+def _malformed_response(op: Invocation, problem: HistoryError) -> ContractError:
+    return ContractError(f"client {op.node} answered {op.f} of operation {op.operation}: {problem}")

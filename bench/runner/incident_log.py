@@ -1,0 +1,73 @@
+"""Records the events of a run other than operations: faults, crashes, lost hosts and broken invariants."""
+
+from splitbrain.histories.event import NemesisEvent
+from splitbrain.histories.journal import Journal
+from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.fault import Unit
+from splitbrain.reports.formatting.crash_text import with_fatal_line
+from splitbrain.reports.formatting.text import encodable
+from splitbrain.reports.model.legacy import released_wording
+from splitbrain.reports.model.record import Crash, Finding
+
+from ..runtimes.actions import (
+    Crashed,
+)
+from ..runtimes.crash import with_time
+
+
+class IncidentLog:
+    """Writes nemesis events to the journal, and collects the failures for the run's summary."""
+
+    def __init__(self, journal: Journal) -> None:
+        self.crashes: list[Crash] = []
+        self.findings: list[Finding] = []
+        self.lost_hosts: list[str] = []
+        """A message for each lost server."""
+        self._journal = journal
+
+    def fault_started(self, unit: Unit, since: int | None, now: int) -> None:
+        """`since` is the start time, if the runtime reported one."""
+        effect = begin(unit, now)
+        self._journal.write(
+            NemesisEvent(
+                what="start",
+                time=since or now,
+                unit=effect.unit,
+                fault=effect.family,
+                targets=effect.targets,
+                detail="; ".join(filter(None, (effect.detail, effect.downgraded))),
+            )
+        )
+
+    def fault_stopped(self, unit_id: int, family: str, time: int) -> None:
+        self._journal.write(NemesisEvent(what="stop", time=time, unit=unit_id, fault=family))
+
+    def healed(self, now: int) -> None:
+        self._journal.write(NemesisEvent(what="heal", time=now))
+
+    def host_lost(self, server: str, reason: str, now: int) -> None:
+        reason = encodable(reason)
+        self.lost_hosts.append(f"{server} was lost: {reason}")
+        detail = released_wording(reason)
+        self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=detail))
+
+    def crashed(self, event: Crashed, now: int, run_started_at: int) -> None:
+        message = event.sentence
+        if event.details:
+            message = with_time(message, now - run_started_at, event.details)
+        crash = Crash(
+            node=event.node,
+            sentence=encodable(message),
+            time=now,
+            excuse=event.excuse,
+            traceback=event.traceback,
+            origin=event.origin,
+            server=event.server,
+            summary=encodable(with_fatal_line(event.sentence + event.details, event.log)),
+            log=tuple(map(encodable, event.log)),
+        )
+        self.crashes.append(crash)
+        targets = (event.node,) if event.node else ()
+        self._journal.write(
+            NemesisEvent(what="crash", time=now, targets=targets, detail=released_wording(crash.sentence))
+        )

@@ -1,0 +1,70 @@
+"""Examines the servers after the workload: runs the adapter's checks, and tests that the replicas converge."""
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import replace
+
+from splitbrain.reports.model.record import Finding, Grade
+from splitbrain.support.units import SECOND
+from splitbrain.systems.database import Check, Site
+
+from ..crash import named_sentence_of
+from . import adapter_calls
+from .backend import Backend
+from .checks import Checked, run_checks
+from .server import POLL_INTERVAL, Server
+
+MIN_CONVERGENCE_SECONDS = 30.0
+"""The least time that the servers get to converge."""
+
+
+class FinalChecks:
+    def __init__(self, backend: Backend, servers: Mapping[str, Server]) -> None:
+        self.result = Checked()
+        self.objection: tuple[Grade, str] | None = None
+        """The verdict and its reason if a check could not finish, which keeps the run from passing."""
+        self._backend = backend
+        self._servers = servers
+        self._clock = backend.clock
+        self._on_progress = backend.setting.say
+        liveness_seconds = (backend.setting.system.fault_model.liveness or 0) / SECOND
+        self._convergence_seconds = max(MIN_CONVERGENCE_SECONDS, liveness_seconds)
+
+    def run(
+        self, checks: Sequence[Check], site: Site, should_continue: Callable[[], bool], poll_servers: Callable[[], None]
+    ) -> None:
+        """Run the adapter's checks in the background, and call `poll_servers` until they end."""
+
+        def check() -> None:
+            with closing(self._backend.caller(self._backend.clients[0])) as call:
+                self.result = run_checks(checks, call, site, self._clock, should_continue)
+
+        self.result = Checked(problem="the checks did not finish")
+        is_checking = self._clock.spawn(check)
+        while is_checking():
+            self._on_progress(", ".join(each.name for each in checks))
+            self._clock.sleep(POLL_INTERVAL)
+            poll_servers()
+
+    def conclude(self) -> tuple[Finding, ...]:
+        """Return the violation that `run` finding, if any. Set `objection` if the checks were inconclusive."""
+        if self.result.problem:
+            self.objection = "unknown", self.result.problem
+        return (self.result.finding,) if self.result.finding else ()
+
+    def check_convergence(self, keys: Sequence[str]) -> tuple[Finding, ...]:
+        sites = [
+            replace(server.site, timeout=self._convergence_seconds, keys=keys)
+            for server in self._servers.values()
+            if server.up
+        ]
+        if not sites:
+            return ()
+        try:
+            with closing(self._backend.caller(sites[0].name)) as call:
+                sentence = call(adapter_calls.differences, sites)
+        except Exception as error:  # The history is complete, and must still be checked.
+            self.objection = "unknown", f"the check `differences` did not finish: {named_sentence_of(error)}"
+            return ()
+        finding = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self._clock.now)
+        return (finding,) if sentence else ()

@@ -1,0 +1,39 @@
+"""Builds the `Site` that describes each server to its adapter."""
+
+from collections.abc import Mapping
+from typing import NoReturn
+
+from splitbrain.support.units import SECOND
+from splitbrain.systems import large_values
+from splitbrain.systems.database import Database, Site, ports_of
+
+from ..kind import RuntimeConfig
+from .backend import Backend
+from .localhost_ports import localhost_ports
+
+
+def sites_of(setting: RuntimeConfig, database: Database, backend: Backend, binaries: Mapping[str, str]) -> list[Site]:
+    test, names = setting.test, tuple(setting.deployment.servers)
+    defaults = {name: values[0] for name, values in setting.system.options.items()}
+    has_large_values = large_values.OPTION not in defaults and (large_values.OPTION, "large") in test.options
+    return [
+        Site(
+            name=name,
+            addresses=backend.addresses,
+            directory=backend.directory / name,
+            options=defaults | dict(test.options),
+            binaries=binaries,
+            dial=_no_network,
+            timeout=test.timeout / SECOND,
+            groups=dict(setting.deployment.groups),
+            group_ports=ports_of(database),
+            has_large_values=has_large_values,
+            localhost_ports=localhost_ports(database, names),
+        )
+        for name in names
+    ]
+
+
+def _no_network(address: str, port: int, timeout: float) -> NoReturn:
+    """The `dial` of a site in the main process, which is outside the run's network. Each worker has its own."""
+    raise ConnectionRefusedError(f"{address}:{port} cannot be reached before the servers start")

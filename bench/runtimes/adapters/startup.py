@@ -1,0 +1,175 @@
+"""Starts an adapter's servers, waits until they are ready, and sets up the cluster."""
+
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from dataclasses import replace
+from itertools import pairwise
+
+from splitbrain.errors import ContractError
+from splitbrain.reports.model.origin import CRASH, Origin
+from splitbrain.support.units import SECOND, seconds_of
+from splitbrain.systems.database import Database, Site
+from splitbrain.systems.groups import defines, tells_roles
+
+from ..crash import CrashError
+from . import adapter_calls
+from .adapter_errors import calling
+from .backend import Backend
+from .client_port import WrongPort
+from .diagnostics import ServerDiagnostics
+from .fault_primitives import DatabaseSupervisor
+from .log_summary import last_log_lines
+from .restarts import STARTED, Restarts
+from .server import POLL_INTERVAL, Server
+
+SETUP_TIMEOUT_SECONDS = 120.0
+JOIN_TIMEOUT_SECONDS = 30.0
+MAX_FALSE_STARTS = 3
+"""A server with `restart` is in a restart loop after this many failed starts in a cluster that is already set up."""
+
+
+class ClusterStartup:
+    """`watch` begins to poll a server's readiness and role.
+
+    `on_failed_start` receives a server that does not start, and a message. It must raise, or give up on the server.
+    """
+
+    def __init__(
+        self,
+        database: Database,
+        backend: Backend,
+        servers: Mapping[str, Server],
+        *,
+        supervisor: DatabaseSupervisor,
+        restarts: Restarts,
+        diagnostics: ServerDiagnostics,
+        watch: Callable[[str], None],
+        on_failed_start: Callable[[Server, str], None],
+    ) -> None:
+        self._database = database
+        self._backend = backend
+        self._servers = servers
+        self._supervisor = supervisor
+        self._restarts = restarts
+        self._diagnostics = diagnostics
+        self._watch = watch
+        self._on_failed_start = on_failed_start
+        self._clock = backend.clock
+        self._on_progress = backend.setting.say
+
+    def start(self, setup_server: str) -> None:
+        """Start the servers in the order of their groups, and set up the cluster through `setup_server`."""
+        for server in self._servers.values():
+            with calling("prepare", server.name):
+                server.prepare()
+        for batch in self._batches():
+            for name in batch:
+                self._before_start(self._servers[name].site)
+            for name in batch:
+                self._supervisor.start(name)
+            for name in batch:
+                self._watch(name)
+            self.wait_until_ready()
+            self._give_head_start(self._servers[batch[-1]])
+        if defines(self._database, "request_join"):
+            for server in self._servers.values():
+                self._retry(
+                    adapter_calls.request_join,
+                    replace(server.site, timeout=JOIN_TIMEOUT_SECONDS),
+                    "added to the cluster",
+                )
+        setup_site = self._servers[setup_server].site
+        self._retry(adapter_calls.set_up, replace(setup_site, timeout=SETUP_TIMEOUT_SECONDS), "set up")
+        if self._restarts or defines(self._database, "checks"):
+            self._wait_until_started()
+        if self._backend.setting.test.rules.looks_for_roles_after_set_up:
+            self._refresh_roles()
+
+    def wait_until_ready(self, *, is_healing: bool = False) -> None:
+        limit = seconds_of("starts_within", self._database.starts_within)
+        deadline = self._clock.now + limit * SECOND
+        wrong_ports = {name: WrongPort(server) for name, server in self._servers.items()}
+        while waiting := [server for server in self._servers.values() if server.is_awaited]:
+            self._supervisor.members.advance()
+            self._restarts.advance()
+            for server in waiting:
+                if server.error is not None:
+                    raise server.error
+                if server.unreachable:
+                    self._on_failed_start(server, server.unreachable)
+                elif server.ended is not None:
+                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.ended))
+                elif not is_healing and wrong_ports[server.name].is_certain(self._clock.now):
+                    raise ContractError(
+                        f"{wrong_ports[server.name].explanation()}. {self._diagnostics.quote_log(server)}"
+                    )
+                elif self._clock.now > deadline:
+                    reason = self._diagnostics.describe_not_ready(server)
+                    self._on_failed_start(server, f"{server.name} was not ready within {limit:g} s: {reason}")
+            self._on_progress("; ".join(f"{server.name}: {server.waits}" for server in waiting if server.waits))
+            self._clock.sleep(POLL_INTERVAL / 4)
+
+    def _batches(self) -> list[list[str]]:
+        """Return the server names in start order, grouped into batches that start together."""
+        batches = [[next(iter(self._servers))]]
+        for before, server in pairwise(self._servers.values()):
+            begins_group = bool(self._database.groups) and server.site.group != before.site.group
+            begins_batch = server.group.waits if begins_group else server.group.one_by_one
+            if begins_batch:
+                batches.append([])
+            batches[-1].append(server.name)
+        return batches
+
+    def _before_start(self, site: Site) -> None:
+        if defines(self._database, "before_start") and site.servers(site.group)[0].name == site.name:
+            limit = seconds_of("starts_within", self._database.starts_within)
+            self._retry(adapter_calls.before_start, replace(site, timeout=limit), "started")
+
+    def _give_head_start(self, server: Server) -> None:
+        if server.group.head_start and server.site.servers(server.site.group)[0].name == server.name:
+            self._clock.sleep(seconds_of("head_start", server.group.head_start))
+
+    def _wait_until_started(self) -> None:
+        """A worker without a port is ready at once. If it cannot start, its undone work must not count as a bug."""
+        earlier, deadline = self._restarts.false_starts(), self._clock.now + STARTED
+        while (failing := self._restarts.false_starts()) or self._clock.now < deadline:
+            for server in self._servers.values():
+                if failing.get(server, 0) >= earlier.get(server, 0) + MAX_FALSE_STARTS:
+                    raise CrashError(
+                        f"{server.name} is in a restart loop: {self._diagnostics.quote_log(server)}",
+                        Origin(CRASH, error="restart loop"),
+                        server.name,
+                        last_log_lines(server),
+                    )
+                if server.ended is not None:
+                    self._on_failed_start(server, self._diagnostics.describe_exit(server, server.ended))
+            self._clock.sleep(POLL_INTERVAL)
+            self._restarts.advance()
+
+    def _refresh_roles(self) -> None:
+        """Poll the servers once more if none had a role before the setup, which in NATS creates the stream.
+
+        Otherwise an early fault would miss the leader, and wait in vain for a failover.
+        """
+        servers = self._servers.values()
+        if tells_roles(self._database) and not any(server.role for server in servers):
+            for server in servers:
+                server.doubt()
+            self.wait_until_ready()
+
+    def _retry(self, step: Callable[[Database, Site], str], site: Site, goal: str) -> None:
+        """Call a startup step until it returns no reason to wait. `goal` completes "n1 could not be ..."."""
+        limit = seconds_of("starts_within", self._database.starts_within)
+        deadline, reasons = self._clock.now + limit * SECOND, []
+        try:
+            with closing(self._backend.caller(site.name)) as call:
+                while reason := call(step, site):
+                    reasons.append(reason)
+                    self._on_progress(f"{site.name} cannot be {goal} yet: {reason}")
+                    if self._clock.now > deadline:
+                        both = "; later ".join(dict.fromkeys((reasons[0], reason)))
+                        raise ContractError(f"{site.name} could not be {goal} within {limit:g} s: {both}")
+                    self._clock.sleep(2 * POLL_INTERVAL)
+                    self._restarts.advance()
+        except OSError as error:
+            raise ContractError(f"{site.name} could not be {goal}: {error}") from None

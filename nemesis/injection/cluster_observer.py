@@ -1,0 +1,109 @@
+"""Tracks the servers' roles, and builds the `ClusterState` from which a fault's targets are selected."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence, Set
+
+from splitbrain.systems.system import FaultModel
+
+from ..family import PROCESSES
+from ..fault import Unit
+from .cluster_state import PRIMARY_ROLES, ClusterState
+from .model_callbacks import bind_admin_inputs, bind_spare_check
+from .primitives import FaultPrimitives, ServerState
+
+
+class ClusterObserver:
+    """`active`, `targets` and `losing_power` are live views of the injector's state, which this class only reads."""
+
+    def __init__(
+        self,
+        primitives: FaultPrimitives,
+        *,
+        groups: Mapping[str, str],
+        clients: Sequence[str],
+        model: FaultModel,
+        is_handwritten: bool,
+        active: Mapping[int, Unit],
+        targets: Mapping[int, tuple[str, ...]],
+        losing_power: Set[str],
+    ) -> None:
+        self.role_changes: list[tuple[int, str, str]] = []
+        """The time, server and new role of each observed role change."""
+        self.servers_with_data_loss: frozenset[str] = frozenset()  # Hit by `disk.loss` or `corruption` in this run.
+        self._logged_roles: dict[str, str] = {}
+        self._leaders: dict[str, bool] = {}
+        """Every leader so far, the most recently elected last, and whether it was still leading when last observed."""
+        self._primitives = primitives
+        self._time = primitives.time
+        self._server_states = primitives.servers.seen
+        self._groups = groups
+        self._clients = tuple(clients)
+        self._model = model
+        self._is_handwritten = is_handwritten
+        self._active = active
+        self._targets = targets
+        self._losing_power = losing_power
+
+    def observe(self, trigger_node: str | None) -> ClusterState:
+        """Record every server's current role, and return the cluster's state."""
+        live = self.live_servers()
+        roles = {name: server.believes() for name, server in live.items()}
+        start_attempts: dict[str, int] = {}
+        if not self._is_handwritten:
+            start_attempts = {name: server.tries for name, server in live.items() if server.tries}
+        serving = frozenset(roles).difference(self._losing_power, start_attempts)
+        # From its second start attempt on, a server is in neither set, so it is not killed again.
+        starting = frozenset(name for name, attempts in start_attempts.items() if attempts == 1) - self._losing_power
+        for name in self._groups:
+            self.record_role(name, roles.get(name, ""))
+        nodes_by_family: defaultdict[str, frozenset[str]] = defaultdict(frozenset)
+        for unit in self._active.values():
+            if unit.nodes:
+                nodes_by_family[unit.fault.family] |= {*unit.nodes}
+        return ClusterState(
+            groups=self._groups,
+            clients=self._clients,
+            up=serving | starting,
+            starting=starting,
+            paused=frozenset(name for name, server in live.items() if server.blocked),
+            roles=roles,
+            leaders=tuple(self._leaders),
+            trigger=trigger_node,
+            spare=bind_spare_check(self._model, self._model.spare, live),
+            spare_disk=bind_spare_check(self._model, self._model.spare_disk, live),
+            crashed=nodes_by_family["crash"],
+            lost=self.servers_with_data_loss,
+            drifting=nodes_by_family["clock.drift"],
+            jumped=nodes_by_family["clock.jump"],
+            hampered={family: nodes for family, nodes in nodes_by_family.items() if family in PROCESSES},
+            hit=self._targets,
+            sent=self._primitives.sent,
+            administer=bind_admin_inputs(self._model, self._primitives.admin, live),
+        )
+
+    def are_all_serving(self) -> bool:
+        cluster = self.observe(None)
+        return cluster.up - cluster.paused - cluster.starting == set(self._groups)
+
+    def live_servers(self) -> dict[str, ServerState]:
+        return {name: server for name, server in self._server_states.items() if server.up}
+
+    def record_role(self, name: str, role: str) -> None:
+        if role != self._logged_roles.get(name):
+            self._log_role_change(name, role)
+        is_leader = role in PRIMARY_ROLES
+        if is_leader and not self._leaders.get(name):
+            self._leaders.pop(name, None)  # Move a re-elected leader to the end.
+        if is_leader or name in self._leaders:
+            self._leaders[name] = is_leader
+
+    def log_roles(self) -> None:
+        """Update `role_changes`, but not the order of leaders, on which target selection depends."""
+        for name, server in self._server_states.items():
+            role = server.believes() if server.up else ""
+            if role != self._logged_roles.get(name):
+                self._log_role_change(name, role)
+
+    def _log_role_change(self, name: str, role: str) -> None:
+        self._logged_roles[name] = role
+        self.role_changes.append((self._time.now, name, role))
