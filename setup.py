@@ -119,7 +119,11 @@ def size(module: Extension) -> int:
 
 
 folders = [init.parent for layer in LAYERS for init in sorted((ROOT / layer).rglob("__init__.py"))]
-packages = {"splitbrain": "splitbrain", "splitbrain.support": "splitbrain/support"}
+packages = {
+    "splitbrain": "splitbrain",
+    "splitbrain.support": "splitbrain/support",
+    "splitbrain.compat": "splitbrain/compat",
+}
 packages |= {package(path): path.relative_to(ROOT).as_posix() for path in folders}
 
 # Through the links in src/ an editable installation is a plain path, which type checkers and editors follow. All other

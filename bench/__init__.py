@@ -1,6 +1,6 @@
 """Runs tests: deploys a system, drives clients and faults, checks the history and writes the report."""
 
-from splitbrain.support.moved_modules import alias_modules
+from splitbrain.compat.module_aliases import alias_modules
 
 _MOVED = {
     "worlds": "runtimes",

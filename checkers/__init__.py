@@ -1,6 +1,6 @@
 """Decides whether a recorded history is allowed, and finds the few operations that prove that it is not."""
 
-from splitbrain.support.moved_modules import keep_old_paths
+from splitbrain.compat.module_aliases import keep_old_paths
 
 keep_old_paths(
     __name__,

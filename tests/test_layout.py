@@ -11,12 +11,13 @@ from pathlib import Path
 import networkx
 import pytest
 
+from splitbrain.bench.runtimes.ssh.upload import PARTS
 from splitbrain.support.loading import resolve
 
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 ORDERS = {
-    "": ("errors", "support", *LAYERS),
+    "": ("errors", "support", "compat", *LAYERS),
     "reports": ("formatting", "events", "counterexample", "model", "metrics", "terminal", "traffic", "trace", "html"),
     "bench": (
         *(
@@ -71,7 +72,7 @@ MAY_LOAD_LATE = {
 RUNTIMES = {"simulated", "local", "adapters", "maelstrom", "live_cluster"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
-FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support"]
+FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support", ROOT / "splitbrain" / "compat"]
 MODULES = sorted(path for folder in FOLDERS for path in folder.rglob("*.py") if not path.is_relative_to(TEMPLATES))
 
 
@@ -200,6 +201,13 @@ def test_porcupine_stands_alone() -> None:
 def test_every_layer_is_shipped() -> None:
     assert f"LAYERS = {LAYERS}".replace("'", '"') in (ROOT / "setup.py").read_text()
     assert (ROOT / "src" / "splitbrain").resolve() == ROOT / "splitbrain"
+
+
+def test_every_subpackage_is_installed_and_uploaded() -> None:
+    subpackages = {path.parent.name for path in (ROOT / "splitbrain").glob("*/__init__.py")}
+    assert subpackages == set(PARTS) == {folder.name for folder in FOLDERS}
+    for name in subpackages.difference(LAYERS):
+        assert f'"splitbrain.{name}": "splitbrain/{name}"' in (ROOT / "setup.py").read_text()
 
 
 def test_every_folder_of_code_is_a_package() -> None:

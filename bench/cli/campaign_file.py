@@ -10,10 +10,10 @@ from typing import Any, Final
 
 import click
 
+from splitbrain.compat.option_names import RENAMED
 from splitbrain.errors import SplitbrainError, UsageError
 
 from ..campaign.execution.job import Job
-from .former_names import RENAMED
 from .option_types import duration
 from .run_options import RunOptions, run_options
 

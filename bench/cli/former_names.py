@@ -2,14 +2,13 @@
 
 from collections.abc import Sequence
 from copy import copy
-from typing import Any, Final
+from typing import Any
 
 import click
 
-from ..definition.mode_names import MODES, mode_of, world_of
+from splitbrain.compat.option_names import RENAMED
 
-RENAMED: Final = {"world": "mode", "goal": "fail-on", "configurations": "max-states"}
-"""The current name for each former one, without the dashes."""
+from ..definition.mode_names import MODES, mode_of, world_of
 
 
 class Option(click.Option):

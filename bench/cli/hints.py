@@ -7,9 +7,8 @@ from typing import Final
 
 import click
 
+from splitbrain.compat.option_names import RENAMED
 from splitbrain.support import shell
-
-from .former_names import RENAMED
 
 COMMANDS: Final = {
     "run": "test tests start exec execute simulate sim fuzz stress",

@@ -1,12 +1,12 @@
 """Records the events of a run other than operations: faults, crashes, lost hosts and broken invariants."""
 
+from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.effects import begin
 from splitbrain.nemesis.fault import Unit
 from splitbrain.reports.formatting.crash_text import with_fatal_line
 from splitbrain.reports.formatting.text import encodable
-from splitbrain.reports.model.legacy import released_wording
 from splitbrain.reports.model.record import Crash, Finding
 
 from ..runtimes.actions import (

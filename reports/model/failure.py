@@ -7,6 +7,7 @@ from typing import Final, Literal, Protocol
 
 from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.compat.crash_wording import released_wording
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
@@ -212,7 +213,7 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
 
 
 def _of_crash(crash: Crash) -> Failure:
-    sentence = legacy.released_wording(crash.sentence)
+    sentence = released_wording(crash.sentence)
     words = f"crash: {normalize_message(sentence, (crash.node,))}"
     origin = crash.origin or legacy.origin_of(words, sentence)
     name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))

@@ -1,7 +1,7 @@
 """Derives origins, names and states from the sentences that releases up to 0.7 stored instead of fields.
 
 This is the only module that parses Splitbrain's own failure messages. Its patterns describe released files, so they
-must not follow later changes of wording. The exceptions are `released_wording`, `first_clause` and `without_errors`,
+must not follow later changes of wording. The exceptions are `first_clause` and `without_errors`,
 which translate current messages into the released text of histories and causes.
 """
 
@@ -36,22 +36,6 @@ _DOUBTS_IN_WARNINGS: Final[Mapping["Doubt", str]] = {
 }
 _AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
 _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
-_CRASH_PHRASES: Final = (
-    (r"exited unexpectedly(?=(?: at \S+ s)?,? with code )", "ended by itself"),
-    (r"before it responded to (?=\w+: )", "before it had answered "),
-    (r"it did not respond(?=\. It listens at )", "it gave no answer"),
-    (r"is in a restart loop(?=: )", "ends again and again"),
-)
-
-
-def released_wording(message: str) -> str:
-    """The message about a failed server as histories and causes store it, which stays the same across releases.
-
-    Only the first match is replaced, because the rest of the message quotes the server's log.
-    """
-    for current, released in _CRASH_PHRASES:
-        message = re.sub(current, released, message, count=1)
-    return message
 
 
 def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ...]]:

@@ -12,12 +12,12 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.compat.crash_wording import released_wording
 from splitbrain.errors import ContractError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.metrics.crash_points import RunCoverage
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import cause, cause_formerly, first_sign
-from splitbrain.reports.model.legacy import released_wording
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 

@@ -5,12 +5,12 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED
+from splitbrain.compat.former_causes import former_causes
 from splitbrain.reports.formatting.labels import group_name
 from splitbrain.reports.model import legacy
 from splitbrain.reports.model.origin import Origin
 
 from ..execution.row import INCONCLUSIVE, ResultRow
-from .former_causes import former_causes
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ from ...definition.user_files import UserFile, is_in_project
 from ..bundle import Bundle, bundle_of
 
 PACKAGE: Final = __package__.partition(".")[0]
-PARTS: Final = ("support", "histories", "checkers", "systems", "nemesis", "bench", "reports")
+PARTS: Final = ("support", "compat", "histories", "checkers", "systems", "nemesis", "bench", "reports")
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,7 @@
 """The files to which a traced server writes its assertions."""
 
-from ...definition.rules import CompatFlags
+from splitbrain.compat.flags import CompatFlags
+
 from ..assertions.files import AssertionFiles, Deliver
 from .simulation import WORKSPACE, Simulation
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from time import time_ns
 from typing import TYPE_CHECKING, Final, Literal
 
+from splitbrain.compat.flags import CompatFlags
 from splitbrain.errors import OverloadError, UsageError
 from splitbrain.nemesis.fault import TriggerEvent
 from splitbrain.nemesis.injection.point_kinds import Point
@@ -19,7 +20,6 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import derive
 
 from ...definition.dates import SEEDED
-from ...definition.rules import CompatFlags
 from ..permission_hints import remedy
 from .call_log import TracerFiles
 from .isolation import has_random_addresses

@@ -7,11 +7,11 @@ from msgspec.structs import replace
 from seed_search import first, seeds
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.grouping.former_causes import former_causes
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking import client_impact
 from splitbrain.bench.shrinking.client_impact import carry_on
 from splitbrain.bench.time_budget import TimeBudget
+from splitbrain.compat.former_causes import former_causes
 from splitbrain.errors import UsageError
 from splitbrain.reports.formatting.normalize import normalize_message
 from splitbrain.reports.model.failure import failure_of

@@ -1,7 +1,7 @@
 import pytest
 
+from splitbrain.compat.crash_wording import released_wording
 from splitbrain.reports.formatting.crash_text import with_fatal_line
-from splitbrain.reports.model.legacy import released_wording
 from splitbrain.reports.model.violation import Violation
 from splitbrain.reports.terminal.verbose import violation_lines
 
