@@ -96,7 +96,9 @@ class _Day:
     def add_stragglers(self) -> None:
         """The other faults end before them, so that clients are free."""
         end, self._length = self._length, max(self._length // 2, self._length - STRAGGLERS[0])
-        for lead in STRAGGLERS if "requests.delay" in self._names else ():
+        if "requests.delay" not in self._names:
+            return
+        for lead in STRAGGLERS:
             at = max(self._length, end - int(self.random.uniform(0.5, 1) * lead))
             rate = self.random.choice((0, 1))
             self._add("requests.delay", at, end + lead // 5 - at, type=ANY_CLASS, shape="requests", rate=rate)
@@ -129,7 +131,9 @@ class _Day:
     def add_deployment(self) -> None:
         """Teams deploy their own services. These need the others, so the later a group starts the more it weighs."""
         groups = self._groups("deploy")
-        for at in self._times("deploy", 1) if groups else ():
+        if not groups:
+            return
+        for at in self._times("deploy", 1):
             [[first, *others]] = self.random.choices(groups, [2**place for place in range(len(groups))])
             early = at // (1 + len(others))  # so that the run has time for the other replicas
             moment = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")

@@ -39,9 +39,10 @@ def risks_of(
     yield from (Risk(why, is_certain=True) for why in _lost_files(server, folders, in_memory))
     if storage.risk:
         yield storage.risk
-    for path in storage.witnesses if server.runs else ():
-        if not engine.has_on_disk(server, path):
-            yield Risk(f"has no {path} on a disk, so a kill may erase its data")
+    if server.runs:
+        for path in storage.witnesses:
+            if not engine.has_on_disk(server, path):
+                yield Risk(f"has no {path} on a disk, so a kill may erase its data")
     yield from map(Risk, _changes(server, running))
 
 
