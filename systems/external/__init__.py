@@ -1,6 +1,6 @@
-"""Databases that people run. A new one is a folder here, and a row in catalogue.py.
+"""Adapters for third-party databases. To add one, create a folder here and an entry in catalogue.py.
 
-In a folder, `__init__.py` declares the system, `server.py` starts servers, `connection.py` carries out operations, and
-`wire.py` speaks the protocol. `attached.py` is the client for a cluster that already runs, and `watch.py` follows the
-change stream.
+In each folder, `__init__.py` declares the system, `server.py` starts servers, and `connection.py` executes operations.
+Where present, `session.py` or `link.py` wraps the driver, `attached.py` is the client for an existing cluster, and
+`watch.py` follows the change stream.
 """

@@ -14,15 +14,15 @@ if TYPE_CHECKING:
 
 
 class Entry(NamedTuple):
-    """Where the code of a database is, as `module:attribute`."""
+    """The location of a database's code, as `module:attribute` references."""
 
     system: str
     client: str = ""
-    """The `ClusterClient` for a cluster that already runs, if there is one."""
+    """The `ClusterClient` for an existing cluster, if there is one."""
     schemes: tuple[str, ...] = ()
     """The names of that client in URLs and cluster files. The first is the usual one."""
     driver: str = ""
-    """The package of its driver, if only the extra with the database's name installs it."""
+    """The driver's package, if it is optional. The extra that is named after the database installs it."""
 
 
 DATABASES: Final[Mapping[str, Entry]] = {
@@ -90,11 +90,11 @@ OLDEST_DRIVERS: Final[Mapping[str, tuple[str, str]]] = {
     "rabbitmq": ("pika", "1.5.1"),
     "galera": ("pymysql", "1.2.4"),
 }
-"""The package of each database's driver, and its oldest version whose retries and errors the adapter knows."""
+"""Each database's driver package, and the oldest version whose retry and error behavior the adapter supports."""
 
 
 def adapter_named(name: str) -> "Database":
-    """The adapter of a bundled database. Raises UsageError if there is none, or if its driver is missing."""
+    """Return a bundled database's adapter. Raise UsageError if the name is unknown or the driver is missing."""
     if name not in DATABASES:
         raise UsageError(f"Group(database={name!r}): no such database is bundled: choose from {', '.join(DATABASES)}")
     if missing := missing_driver(name):
@@ -104,7 +104,7 @@ def adapter_named(name: str) -> "Database":
 
 
 def missing_driver(name: str) -> str:
-    """How to install the driver of the database with this name; "" if nothing is missing."""
+    """Return installation advice if the database's driver is missing or too old, and "" otherwise."""
     driver = DATABASES[name].driver if name in DATABASES else ""
     if driver and find_spec(driver) is None:
         return f"needs {driver}: {install_command(f'splitbrain[{name}]')}"
@@ -116,7 +116,7 @@ def _too_old(package: str, oldest: str) -> str:
 
     try:
         installed = version(package)
-    except PackageNotFoundError:  # A remote host has stand-ins for the drivers.
+    except PackageNotFoundError:  # A remote host has only stubs of the drivers.
         return ""
     if _numbers(installed) >= _numbers(oldest):
         return ""

@@ -1,4 +1,4 @@
-"""The interface of a client for a cluster that already runs."""
+"""The client interface for existing clusters, which Splitbrain does not start."""
 
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
@@ -15,10 +15,10 @@ LEADER: Final = "leader"
 
 @dataclass(frozen=True)
 class Status:
-    """A server's answer about itself.
+    """The status that a server reports.
 
-    `position` changes with every write that reaches the server, or is None if the server does not report one.
-    `trouble` says why the server cannot work, as in "had no leader".
+    `position` changes with every write that reaches the server, or is None if the server does not report one. `trouble`
+    explains why the server is unavailable, as in "had no leader".
     """
 
     role: str = ""
@@ -30,22 +30,22 @@ Statuses: TypeAlias = Generator[Status, None, None]
 
 
 class ClusterClient:
-    """Reaches the servers of one kind of database, and touches only data whose names begin with `site.prefix`.
+    """A client for one type of database. It touches only data whose names begin with `site.prefix`.
 
-    Methods raise OSError, Refused or Unknown if a server does not do what they ask.
+    Methods raise OSError, Refused or Unknown if a request fails.
     """
 
     system: System
-    """The same database as the bench starts it. It has the workloads, the options and their defaults."""
+    """The bundled system for the same database. It provides the workloads, the options and their defaults."""
     port = 0
     scheme_ports: Mapping[str, int] = {}
-    """The default port of URLs that have this word in their scheme, where it is not `port`."""
+    """Default ports that override `port`, keyed by a word in the URL's scheme."""
     tls_schemes: Sequence[str] = ()
-    """The schemes that ask for TLS. Each is a name of the client with an `s` at its end."""
+    """The URL schemes that enable TLS. Each is one of the client's names followed by `s`."""
     data = "keys {prefix}/*"
-    """The run's data in words."""
+    """A description of the data that a run creates."""
     options: Sequence[str] = ()
-    """The options of `system` that act in clients. The others configure servers, and cannot be chosen."""
+    """The client-side options of `system`. Its other options configure servers, and are not available."""
     settings: Mapping[str, str] = {}
     """Settings besides the common ones, with their descriptions."""
     variables: Mapping[str, str] = {}
@@ -53,9 +53,9 @@ class ClusterClient:
     images = ""
     """A regular expression for the names of the database's container images."""
     image_logins: Mapping[str, str] = {}
-    """For each setting, the flags and variables by which the official and Bitnami's images take it."""
+    """For each setting, the flags and environment variables that set it in the official and Bitnami images."""
     image_ports = ""
-    """The flags and variables of these images that end in the port for clients."""
+    """The flags and environment variables of these images whose value ends in the client port."""
     negotiates_tls = False
     removes = True
 
@@ -65,23 +65,23 @@ class ClusterClient:
         return self.system.database
 
     def watch(self, site: Site) -> Statuses:
-        """Ask the server for its status at each step, over one connection. It must answer without other servers."""
+        """Yield the server's current status repeatedly, over one connection. This must work on an isolated server."""
         raise NotImplementedError
 
     def contacts(self, statuses: Mapping[str, Status]) -> Sequence[str]:
-        """The servers to which clients connect first."""
+        """Return the servers to which clients connect first."""
         return list(statuses)
 
     def announced(self, site: Site) -> Sequence[str]:
-        """The addresses of servers that this server gives to clients, as `host:port`."""
+        """Return the server addresses that this server advertises to clients, as `host:port`."""
         return ()
 
     def needs_announced(self, statuses: Mapping[str, Status]) -> bool:
-        """Whether these servers have no data, so that clients must use the announced addresses."""
+        """Return whether these servers hold no data, so that clients must use the advertised addresses."""
         return False
 
     def kill_risk(self, site: Site) -> Risk | None:
-        """What this server shows that a kill would lose, as in "keeps its keys only in memory"; None if nothing."""
+        """Return the risk of data loss from a kill, as in "keeps its keys only in memory", or None if none shows."""
         return None
 
     def set_up(self, site: Site) -> None:
@@ -89,11 +89,11 @@ class ClusterClient:
         self.database.set_up(site)
 
     def connect(self, site: Site) -> Connection:
-        """A connection for operations."""
+        """Open a connection for client operations."""
         return self.database.connect(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """How the run's data differs between servers that must agree, in a sentence; "" if it does not."""
+        """Describe in one sentence how the run's data differs between replicas. Return "" if it is equal."""
         return ""
 
     def remove(self, site: Site) -> None:
@@ -102,10 +102,10 @@ class ClusterClient:
 
 
 def primaries(site: Site, takes_writes: Callable[[Site], bool]) -> list[Site]:
-    """All servers that answer and take writes. Raises OSError if there is none."""
-    found = [writable(site, takes_writes)]
-    for each in found[0].others:
+    """Return all reachable servers that accept writes. Raise OSError if there is none."""
+    servers = [writable(site, takes_writes)]
+    for other in servers[0].others:
         with suppress(OSError):
-            if takes_writes(each):
-                found.append(each)
-    return found
+            if takes_writes(other):
+                servers.append(other)
+    return servers

@@ -1,4 +1,4 @@
-"""Declares a database as a system under test: its servers, and faults that last long enough."""
+"""Declares a database as a system under test, and provides helpers that query all its servers."""
 
 import re
 import time
@@ -17,11 +17,11 @@ from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, e
 DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
 )
-"""Of a test: faults must last as long as a database takes to notice them, with enough asked meanwhile."""
+"""Test defaults. Faults must last until a database detects them, with enough operations in the meantime."""
 SOON = 0.5
-"""Seconds for each step of finding out whether a server takes writes, before the next server is asked."""
+"""The minimum timeout, in seconds, for each step of checking whether one of several servers accepts writes."""
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
-"""What a database survives whose servers agree by majority, or that has one."""
+"""The fault model of a database with majority quorums, or with a single server."""
 
 
 def external(
@@ -74,7 +74,9 @@ def external(
     if changes_members(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
-    given = list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
+    workload_list = (
+        list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
+    )
     failover = database.failover if failover is None else failover
     application = is_application(database, failover)
     return System(
@@ -91,8 +93,8 @@ def external(
             failover=failover,  # type: ignore[arg-type]
             application=application,
         ),
-        workloads=tuple(getattr(each, "name", each) for each in given),
-        own_workloads={each.name: each for each in given if hasattr(each, "name")},
+        workloads=tuple(getattr(each, "name", each) for each in workload_list),
+        own_workloads={each.name: each for each in workload_list if hasattr(each, "name")},
         servers=max(group.servers or 1 for group in database.groups.values())
         if application and defines(database, "checks")
         else servers,
@@ -105,7 +107,7 @@ def external(
 
 
 def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingProxyType({})) -> Deployment:
-    """Servers into which the bench cannot look, in the order of their groups."""
+    """Return a deployment of black-box servers, ordered by group."""
     names = {
         server_name(name, number): name
         for name, group in (groups or {SERVER: Group()}).items()
@@ -115,68 +117,70 @@ def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingP
 
 
 def server_name(group: str, number: int) -> str:
-    """n1, db1, or etcd2-1 for the group etcd2."""
+    """Return a name such as n1 or db1, or etcd2-1 for the group etcd2."""
     return f"{'n' if group == SERVER else group}{'-' if group[-1].isdigit() else ''}{number}"
 
 
 def _require_sense(database: Database) -> None:
-    given: object = database
-    if not isinstance(given, Database):
-        raise UsageError(f"external() got {given!r:.80}: pass an instance of a splitbrain.Adapter subclass")
-    whose = type(database).__name__
+    argument: object = database
+    if not isinstance(argument, Database):
+        raise UsageError(f"external() got {argument!r:.80}: pass an instance of a splitbrain.Adapter subclass")
+    class_name = type(database).__name__
     for field in ("refused", "unknown"):
-        kinds = getattr(database, field)
-        if not isinstance(kinds, tuple | list) or not all(
-            isinstance(k, type) and issubclass(k, Exception) for k in kinds
+        error_types = getattr(database, field)
+        if not isinstance(error_types, tuple | list) or not all(
+            isinstance(k, type) and issubclass(k, Exception) for k in error_types
         ):
             raise UsageError(
-                f"{whose}.{field} is {kinds!r:.80}: use a tuple of exception classes, as in (DriverError,)"
+                f"{class_name}.{field} is {error_types!r:.80}: use a tuple of exception classes, as in (DriverError,)"
             )
     groups: object = database.groups
     if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
-        raise UsageError(f"{whose}.groups is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}")
+        raise UsageError(
+            f"{class_name}.groups is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}"
+        )
     for name, group in groups.items():
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]*", str(name)):
             advice = "start with a letter, followed by letters, digits, `_`, `-` or `.`"
-            raise UsageError(f"{whose}.groups: {name!r} is not a valid group name: {advice}")
+            raise UsageError(f"{class_name}.groups: {name!r} is not a valid group name: {advice}")
         if name == "c":
             raise UsageError(
-                f"{whose}.groups: 'c' is not a valid group name, because c1 is a client: choose another name"
+                f"{class_name}.groups: 'c' is not a valid group name, because c1 is a client: choose another name"
             )
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
-            raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: use 1 or more")
-        _require_settings(f"{whose}.groups: {name}", group)
+            raise UsageError(f"{class_name}.groups: {name} has {group.servers!r} servers: use 1 or more")
+        _require_settings(f"{class_name}.groups: {name}", group)
     for name in groups.keys() & deploy(1, None, groups).servers.keys():
-        raise UsageError(f"{whose}.groups: {name} is also the name of a server of another group: rename one")
+        raise UsageError(f"{class_name}.groups: {name} is also the name of a server of another group: rename one")
     if groups and not any(group.clients for group in groups.values()) and not defines(database, "checks"):
-        raise UsageError(f"{whose}.groups: clients have no server to connect to: set clients=True in one group")
-    _require_checks(f"{whose}.checks", database.checks() if callable(database.checks) else None)
+        raise UsageError(f"{class_name}.groups: clients have no server to connect to: set clients=True in one group")
+    _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
 
 
-def _require_settings(whose: str, group: Group) -> None:
+def _require_settings(subject: str, group: Group) -> None:
     if group.restart not in ("no", "always", "on-failure"):
-        raise UsageError(f'{whose} has restart={group.restart!r}: use "no", "always" or "on-failure"')
+        raise UsageError(f'{subject} has restart={group.restart!r}: use "no", "always" or "on-failure"')
     if isinstance(group.hosts, str) or not all(re.fullmatch(r"[\w.-]+", str(each)) for each in group.hosts):
-        raise UsageError(f'{whose} has hosts={group.hosts!r:.80}: use a tuple of host names, as in ("web-api",)')
+        raise UsageError(f'{subject} has hosts={group.hosts!r:.80}: use a tuple of host names, as in ("web-api",)')
     if group.database is not None and not isinstance(group.database, Database):
-        raise UsageError(f'{whose} has database={group.database!r:.80}: use a name such as "redis", or an adapter')
+        raise UsageError(f'{subject} has database={group.database!r:.80}: use a name such as "redis", or an adapter')
     if group.database is not None and group.database.groups:
-        raise UsageError(f"{whose} is a database with its own groups, which is not supported: declare them here")
+        raise UsageError(f"{subject} is a database with its own groups, which is not supported: declare them here")
 
 
-def _require_checks(whose: str, checks: object) -> None:
+def _require_checks(subject: str, checks: object) -> None:
     if not isinstance(checks, tuple | list) or not all(isinstance(c, Check) and callable(c.run) for c in checks):
-        raise UsageError(f"{whose} must be a method that returns a list, as in [Check('paid', self.all_paid)]")
+        raise UsageError(f"{subject} must be a method that returns a list, as in [Check('paid', self.all_paid)]")
     names = [check.name for check in checks]
     for check in checks:
         if names.count(check.name) > 1:
-            raise UsageError(f"{whose}: two checks are called {check.name}: rename one")
+            raise UsageError(f"{subject}: two checks are called {check.name}: rename one")
         seconds_of(f"`within` of the check {check.name}", check.within)
         seconds_of(f"`timeout` of the check {check.name}", check.timeout)
 
 
 def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
-    """The first server that takes writes, beginning with this one. Raises OSError if there is none."""
+    """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
     problem = ""
     for each in (site, *site.others):
         try:
@@ -188,21 +192,21 @@ def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
 
 
 def unequal(sites: Sequence[Site], state: Callable[[Site], object]) -> str:
-    """In which way the servers have not become equal within the sites' timeout, in a sentence; "" if they are.
+    """Wait up to the first site's timeout for the servers to converge. Return "", or a sentence on which differ.
 
-    `state` asks a server for all that must be equal. Raises OSError if one cannot be reached.
+    `state` fetches the data to compare from one server. Raises OSError if a server is unreachable.
     """
-    patience = sites[0].timeout
-    end = time.monotonic() + patience
+    timeout = sites[0].timeout
+    deadline = time.monotonic() + timeout
     while True:
-        is_late = time.monotonic() > end  # before the servers are asked, because one of them may answer slowly
+        is_late = time.monotonic() > deadline  # Check before querying, because a server may respond slowly.
         states = {site.name: state(site) for site in sites}
         groups: dict[object, list[str]] = {}
-        for name, found in states.items():
-            groups.setdefault(found, []).append(name)
+        for name, server_state in states.items():
+            groups.setdefault(server_state, []).append(name)
         if len(groups) == 1:
             return ""
         if is_late:
             sides = " | ".join(" ".join(names) for names in groups.values())
-            return f"after {patience:g} s without operations servers still hold different data: {sides}"
+            return f"after {timeout:g} s without operations servers still hold different data: {sides}"
         time.sleep(0.1)

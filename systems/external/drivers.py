@@ -1,4 +1,4 @@
-"""Shared by adapters that use a database's own driver: the option `driver`, and the driver's errors as OSError."""
+"""Helpers for adapters that use a database's own driver: the `driver` option and error conversion."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,9 +8,9 @@ from typing import Final
 from ..database import Site
 
 DRIVER: Final = {"driver": ("strict", "defaults")}
-"""The option that chooses between a driver without retries and failover, and the driver as applications get it."""
+"""The `driver` option: "strict" disables retries and failover, and "defaults" keeps the driver's own settings."""
 EARLIER: Final = 0.8
-"""The part of an operation's time after which a driver gives up, if it must do so before the bench ends it."""
+"""The driver's timeout as a fraction of the operation timeout, for drivers that must time out first."""
 
 
 def is_strict(site: Site) -> bool:
@@ -18,18 +18,18 @@ def is_strict(site: Site) -> bool:
 
 
 def server_at(site: Site, host: str, port: int) -> Site:
-    """The site with the address that a driver has chosen, to which `connect` then leads."""
+    """Return a copy of the site whose `connect` goes to the address that a driver chose."""
     return replace(site, addresses={site.name: host}, ports={site.name: port})
 
 
 def words(error: BaseException) -> str:
-    """The first line of a driver's error. Some errors have no text, and only their class says what happened."""
+    """Return the first line of an error's message, or its class if it has no message."""
     return str(error).strip().partition("\n")[0] or repr(error).removesuffix("()")
 
 
 @contextmanager
 def os_errors(*kinds: type[Exception]) -> Iterator[None]:
-    """Raise OSError in place of these errors: the one that has caused it, such as an untrusted certificate, if any."""
+    """Convert these errors to OSError. If an OSError caused one, such as an untrusted certificate, raise the cause."""
     try:
         yield
     except kinds as error:

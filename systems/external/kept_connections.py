@@ -1,4 +1,4 @@
-"""Keeps the connection on which a worker looks at a server, because a new one costs more than the look itself."""
+"""Reuses the connections on which a worker polls servers, because connecting costs more than the query."""
 
 from collections.abc import Callable
 from typing import Any, Protocol, TypeVar
@@ -14,26 +14,26 @@ C = TypeVar("C", bound=_Closable)
 T = TypeVar("T")
 
 _idle: dict[tuple[str, str, int], Any] = {}
-"""The connections of this process, by the server's name, address and port. They end with the worker."""
+"""This process's idle connections, by server name, address and port. They close when the worker exits."""
 
 
 def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C], T]) -> T:
-    """`ask(connection)`, on the last connection to this port, or on a new one if the server has ended that.
+    """Return `ask(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
 
-    `ask` must change nothing, because it may be repeated. After an error the connection is closed, so that a late
-    answer is never read.
+    `ask` must have no side effects, because it may be retried. After an error the connection is closed, so that a late
+    response is never read.
     """
-    place = site.name, site.address, port
+    key = site.name, site.address, port
 
     def ask_and_keep(connection: C) -> T:
         with closed_on_error(connection):
-            answer = ask(connection)
-        _idle[place] = connection
-        return answer
+            response = ask(connection)
+        _idle[key] = connection
+        return response
 
-    if place in _idle:
+    if key in _idle:
         try:
-            return ask_and_keep(_idle.pop(place))
+            return ask_and_keep(_idle.pop(key))
         except TimeoutError:
             raise
         except (OSError, Unknown):

@@ -1,4 +1,4 @@
-"""ovsdb-server: the database of Open vSwitch, on Raft, asked in JSON-RPC (RFC 7047)."""
+"""ovsdb-server: the Raft-based database of Open vSwitch, accessed through JSON-RPC (RFC 7047)."""
 
 import json
 import subprocess
@@ -30,13 +30,13 @@ SCHEMA = {
 for table in SCHEMA["tables"].values():  # type: ignore[attr-defined]
     table["isRoot"] = True
 TWICE = "constraint violation"
-"""The error of a transaction that would break an index."""
+"""The error for a transaction that would violate a unique index."""
 TICK = {"op": "insert", "table": "tick", "row": {"number": 1}}
 CLEAR = {"op": "delete", "table": "tick", "where": []}
 
 
 class Ovsdb(Database):
-    """Servers of one clustered database. Any of them answers reads from what it has."""
+    """The adapter for a clustered database. Each server serves reads from its local state."""
 
     ports = (CLIENTS, PEERS)
     programs = MappingProxyType(
@@ -46,19 +46,19 @@ class Ovsdb(Database):
         }
     )
 
-    longest_silence = 5.0  # it asks then whether a client is there, and ends the connection after as long again
+    longest_silence = 5.0  # The server then probes an idle client, and disconnects it after another 5 s.
 
     def prepare(self, site: Site) -> None:
-        """A database file of its own: the first server founds the cluster, the others join it."""
-        mine = f"tcp:{site.address}:{PEERS}"
+        """Create the server's database file. The first server creates the cluster, and the others join it."""
+        peer_address = f"tcp:{site.address}:{PEERS}"
         file = str(site.directory / "db")
         if site.first:
             schema = site.directory / "schema"
             schema.write_text(json.dumps(SCHEMA))
-            _run(site.binary("ovsdb-tool"), "--election-timer=1000", "create-cluster", file, str(schema), mine)
+            _run(site.binary("ovsdb-tool"), "--election-timer=1000", "create-cluster", file, str(schema), peer_address)
         else:
             founder = f"tcp:{next(iter(site.addresses.values()))}:{PEERS}"
-            _run(site.binary("ovsdb-tool"), "join-cluster", file, NAME, mine, founder)
+            _run(site.binary("ovsdb-tool"), "join-cluster", file, NAME, peer_address, founder)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         control = f"--unixctl={site.directory / 'control'}"
@@ -90,8 +90,8 @@ class Ovsdb(Database):
 class Session:
     """A connection to one server.
 
-    A server that its cluster fails tries a transaction again by itself, even if the first try was committed after all.
-    So each transaction of an operation that writes leaves the operation's number in a table that holds none twice.
+    After a cluster error, a server retries the transaction, even if the first attempt was committed. To apply each
+    write at most once, its transaction inserts the operation's number into the `done` table, which has a unique index.
     """
 
     def __init__(self, site: Site) -> None:
@@ -124,14 +124,14 @@ class Session:
                 raise Refused(f"ovsdb does not know {op.f}")
 
     def itself(self) -> dict[str, Any]:
-        """What the server knows of its part in the cluster."""
+        """Return the server's `connected` and `leader` flags, or {} if it does not have the database."""
         columns = ["connected", "leader"]
         select = {"op": "select", "table": "Database", "where": [["name", "==", NAME]], "columns": columns}
         rows = self._ask("_Server", select)[0]["rows"]
         return rows[0] if rows else {}
 
     def everything(self) -> Value:
-        """All registers and elements that the server has."""
+        """Return all registers and set elements in the server's local state."""
         registers = self._ask(NAME, _select("register", [], ["key", "value"]))[0]["rows"]
         elements = self._ask(NAME, _select("element", [], ["number"]))[0]["rows"]
         return (
@@ -140,18 +140,18 @@ class Session:
         )
 
     def _read(self, table: str, where: list[Any], columns: list[str]) -> list[dict[str, Any]]:
-        """Select rows: what this server has or, in a transaction that writes, what the cluster agrees on."""
+        """Select rows. Unless `reads=local`, add a dummy write, which forces the transaction through Raft."""
         select = _select(table, where, columns)
-        found = self._ask(NAME, select) if self._local else self._transact(select, CLEAR, TICK)
-        rows: list[dict[str, Any]] = found[0]["rows"]
+        results = self._ask(NAME, select) if self._local else self._transact(select, CLEAR, TICK)
+        rows: list[dict[str, Any]] = results[0]["rows"]
         return rows
 
     def _once(self, number: int, *operations: dict[str, Any]) -> list[Any]:
-        """The results of a transaction that belongs to operation `number`; [] if an earlier try of it was committed."""
-        answer = self._ask(NAME, *operations, {"op": "insert", "table": "done", "row": {"operation": number}})
-        if any(one and one.get("error") == TWICE and '"done"' in one.get("details", "") for one in answer):
+        """Run the transaction of operation `number`. Return its results, or [] if an earlier attempt committed."""
+        results = self._ask(NAME, *operations, {"op": "insert", "table": "done", "row": {"operation": number}})
+        if any(result and result.get("error") == TWICE and '"done"' in result.get("details", "") for result in results):
             return []
-        return answer
+        return results
 
     def _compare_and_set(self, number: int, key: str, old: Value, new: Value) -> bool:
         where = [["key", "==", key]]
@@ -160,39 +160,39 @@ class Session:
         put: dict[str, Any] = {"op": "insert", "table": "register", "row": {"key": key, "value": new}}
         if old is not None:
             put = {"op": "update", "table": "register", "where": where, "row": {"value": new}}
-        answer = self._once(number, {**wait, "timeout": 0}, put)
-        if any(one and one.get("error") == "timed out" for one in answer):
-            # This server compared with what it has, and asked nobody. What the cluster has decides.
+        results = self._once(number, {**wait, "timeout": 0}, put)
+        if any(result and result.get("error") == "timed out" for result in results):
+            # The comparison failed on this server's local state, which may be stale. Confirm it through Raft.
             earlier = _select("done", [["operation", "==", number]], ["operation"])
-            tried, found, *_ = self._transact(earlier, _select("register", where, ["value"]), CLEAR, TICK)
-            if not tried["rows"] and found["rows"] == rows:
+            attempts, current, *_ = self._transact(earlier, _select("register", where, ["value"]), CLEAR, TICK)
+            if not attempts["rows"] and current["rows"] == rows:
                 raise Refused("another value, as this server sees it")
-            return bool(tried["rows"])
-        _sound(answer)
+            return bool(attempts["rows"])
+        _sound(results)
         return True
 
     def _transact(self, *operations: dict[str, Any]) -> list[Any]:
         return _sound(self._ask(NAME, *operations))
 
     def _ask(self, database: str, *operations: dict[str, Any]) -> list[Any]:
-        """The results of a transaction. Raises Unknown or OSError if there is no answer."""
+        """Run a transaction and return its results. Raise Unknown or OSError if the request fails."""
         self._count += 1
         self._send({"method": "transact", "params": [database, *operations], "id": self._count})
         while True:
-            said = self._hear()
-            if said.get("method") == "echo":
-                self._send({"result": said["params"], "error": None, "id": said["id"]})
-            elif said.get("id") == self._count:
-                if said.get("error") is not None:
-                    raise Unknown(str(said["error"]))
-                results: list[Any] = said["result"]
+            message = self._hear()
+            if message.get("method") == "echo":
+                self._send({"result": message["params"], "error": None, "id": message["id"]})
+            elif message.get("id") == self._count:
+                if message.get("error") is not None:
+                    raise Unknown(str(message["error"]))
+                results: list[Any] = message["result"]
                 return results
 
     def _send(self, message: dict[str, Any]) -> None:
         self._socket.sendall(json.dumps(message).encode())
 
     def _hear(self) -> dict[str, Any]:
-        """The next message: objects follow each other without anything between them."""
+        """Receive the next message. The stream has JSON objects without separators."""
         while True:
             try:
                 message, end = json.JSONDecoder().raw_decode(self._heard)
@@ -203,26 +203,26 @@ class Session:
                 self._heard += data.decode()
             else:
                 self._heard = self._heard[end:]
-                found: dict[str, Any] = message
-                return found
+                decoded: dict[str, Any] = message
+                return decoded
 
 
 def _select(table: str, where: list[Any], columns: list[str]) -> dict[str, Any]:
     return {"op": "select", "table": table, "where": where, "columns": columns}
 
 
-def _sound(answer: list[Any]) -> list[Any]:
-    """The results, if none of them is an error. What Raft says of a transaction may still come true."""
-    for one in answer:
-        if one and "error" in one:
-            raise Unknown(f"{one['error']}: {one.get('details', '')}")
-    return answer
+def _sound(results: list[Any]) -> list[Any]:
+    """Return the results, or raise Unknown if one is an error: the transaction may still commit."""
+    for result in results:
+        if result and "error" in result:
+            raise Unknown(f"{result['error']}: {result.get('details', '')}")
+    return results
 
 
 def _run(*command: str) -> None:
-    done = subprocess.run(command, capture_output=True, text=True)
-    if done.returncode:
-        raise ContractError(f"{command[0]}: {done.stderr.strip()}")
+    result = subprocess.run(command, capture_output=True, text=True)
+    if result.returncode:
+        raise ContractError(f"{command[0]}: {result.stderr.strip()}")
 
 
 system = external(

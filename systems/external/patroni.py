@@ -1,4 +1,4 @@
-"""PostgreSQL with streaming replication, and Patroni on etcd, which decides who is the primary."""
+"""PostgreSQL with streaming replication. Patroni elects the primary through etcd."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -20,15 +20,16 @@ from .postgres.session import PORT, USER, follows, primary, query
 
 REST = 8008
 LEASE: Mapping[str, Any] = {"ttl": 20, "loop_wait": 2, "retry_timeout": 3}
-"""Seconds: how long a primary is one without saying so again, how often it says so, and how long it tries. Since 3.2
-Patroni takes no smaller ones."""
+"""The primary's lease time, renewal interval and retry timeout, in seconds. Since 3.2, Patroni enforces lower limits,
+which leave no room for a shorter lease.
+"""
 
 
 class Patroni(Database):
-    """Servers of PostgreSQL, each with a Patroni and a member of etcd beside it."""
+    """The adapter for a cluster in which each server runs PostgreSQL, Patroni and an etcd member."""
 
     ports = (PORT, REST, *Etcd.ports)
-    # Patroni ends if it loses etcd during its start. Debian's systemd unit has the same policy.
+    # Patroni exits if it loses etcd during startup. Debian's systemd unit has the same restart policy.
     groups = {SERVER: Group(restart="on-failure")}
     programs = {
         **Etcd.programs,
@@ -51,10 +52,10 @@ class Patroni(Database):
         return {"HOME": str(site.directory)}
 
     def ready(self, site: Site) -> bool:
-        """Whether the server answers, and the primary sends what it writes to all others."""
+        """Return whether the server responds, and the primary streams its log to all replicas."""
         query(site, "select 1")
-        answer = query(primary(site), "select count(*) from pg_stat_replication where state = 'streaming'")
-        return answer == [(len(site.addresses) - 1,)]
+        rows = query(primary(site), "select count(*) from pg_stat_replication where state = 'streaming'")
+        return rows == [(len(site.addresses) - 1,)]
 
     def set_up(self, site: Site) -> None:
         query(primary(site), TABLES.format(schema="public"))

@@ -13,10 +13,11 @@ from ..database import Refused
 def transaction(
     ask: Callable[[str], object], failed: type[Exception], words: Callable[..., str], begin: str = "begin"
 ) -> Iterator[None]:
-    """Run the block between `begin` and `commit`. `ask` sends a statement, and `failed` is the driver's error.
+    """Run the block between `begin` and `commit`.
 
-    Before the commit such an error becomes Refused, because the transaction has certainly not happened. If the
-    connection is broken, the error stays as it is, so that the bench makes another connection.
+    `ask` sends a statement, `failed` is the driver's exception class, and `words` formats such an exception. Before the
+    commit, a driver error becomes Refused, because the transaction had no effect. If the rollback fails too, the
+    connection is broken: the original error propagates, so that the runner reconnects.
     """
     try:
         ask(begin)
@@ -31,18 +32,18 @@ def transaction(
 
 
 def steps_of(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
-    """Run each step of a `txn` operation by `step(f, key, value)`, and return them with the values that reads found."""
-    done: list[tuple[str, Value, Value]] = []
+    """Run each step of a `txn` operation with `step(f, key, value)`, and return the steps with their results."""
+    results: list[tuple[str, Value, Value]] = []
     for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps):
         if f != "w-if-empty":
-            done.append((f, key, step(f, key, value)))
+            results.append((f, key, step(f, key, value)))
             continue
-        if not [rows for name, _, rows in done if name == "scan"][-1]:
+        if not [rows for name, _, rows in results if name == "scan"][-1]:
             step("w", key, value)
-        done.append((f, key, value))
-    return tuple(done)
+        results.append((f, key, value))
+    return tuple(results)
 
 
 def row_name(key: Value) -> str:
-    """The name of the row of a key. Numbers are padded, so that the order of their names is their own."""
+    """Return a key's row name. Integers are zero-padded, so that the names sort in numeric order."""
     return f"{key:012}" if type(key) is int else str(key)

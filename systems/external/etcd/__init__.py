@@ -1,4 +1,4 @@
-"""etcd: a key-value store on Raft, asked through the JSON gateway of its version 3 API."""
+"""etcd: a Raft-based key-value store, accessed through the JSON gateway of its v3 API."""
 
 from ..declare import external
 from ..watches.watcher import with_watches
@@ -13,5 +13,5 @@ unwatched = external(
     workloads=("register", "set"),
     options={"reads": ("linearizable", "serializable"), "adds": ("plain", "guarded")},
 )
-"""The system without the workload `watch`, which a running cluster must not get."""
+"""The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedEtcd())

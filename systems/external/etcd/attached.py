@@ -1,4 +1,4 @@
-"""The client for an etcd cluster that already runs."""
+"""The client for an existing etcd cluster."""
 
 from collections.abc import Sequence
 from contextlib import closing

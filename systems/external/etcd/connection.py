@@ -1,4 +1,4 @@
-"""Carries out operations on a server of etcd."""
+"""Executes operations on an etcd server."""
 
 import base64
 import http.client
@@ -16,10 +16,11 @@ from ...database import Refused, Site, Unknown, closed_on_error
 
 CLIENTS = 2379
 ELEMENTS = "element/"
-"""The beginning of the keys that are elements of the set."""
+"""The key prefix of set elements."""
 NOT_DONE = ("etcdserver: too many requests", "etcdserver: no leader", "etcdserver: not capable")
-"""What etcd says when it has not proposed an operation at all. After anything else nobody knows: a server that stops
-says so of operations that it has proposed, too."""
+"""The errors that mean etcd never proposed the operation. Any other error leaves the outcome unknown: a stopping
+server, for example, also returns its error for operations that it has proposed.
+"""
 
 
 class Gateway:
@@ -32,34 +33,33 @@ class Gateway:
         self._serializable = site.options.get("reads") == "serializable"
         self._guarded = site.options.get("adds") == "guarded"
         self._http = http.client.HTTPConnection(site.address, CLIENTS)
-        self._http.auto_open = 0  # a connection that it made by itself would have another port, and no TLS
+        self._http.auto_open = 0  # An automatic reconnect would ignore the site's port and TLS settings.
         self._http.sock = self._end = site.connect(CLIENTS)
         if log_in:
             with closed_on_error(self):
                 self.log_in()
 
     def log_in(self) -> None:
-        """Get a token for the user, if there is one. That takes a majority of the members."""
+        """Get a token, if a user is configured. This requires a majority of the members."""
         if "user" in self._settings:
             user = {"name": self._settings["user"], "password": self._settings.get("password", "")}
             self._headers = {"Authorization": self.ask("auth/authenticate", user)["token"]}
 
     def close(self) -> None:
-        with suppress(OSError):  # it has ended already
-            self._end.shutdown(socket.SHUT_RDWR)  # or `close` would wait for a thread that reads
+        with suppress(OSError):  # already closed
+            self._end.shutdown(socket.SHUT_RDWR)  # Otherwise `close` would wait for a reading thread.
         self._http.close()
 
     def status(self) -> dict[str, Any]:
-        """What the member knows of itself."""
         return self.ask("maintenance/status", {})
 
     def members(self) -> dict[str, str]:
-        """The identities of the members, by their URLs for peers."""
+        """Return the member ids, keyed by peer URL."""
         self.ask("kv/range", {"key": encoded("members")})  # the list is up to date only after a linearizable read
         return {url: each["ID"] for each in self.ask("cluster/member/list", {})["members"] for url in each["peerURLs"]}
 
     def hash(self, revision: int) -> int:
-        """A hash of the run's keys at that revision. Not every version of etcd computes one."""
+        """Hash the run's keys at a revision. Not every etcd version can compute this hash itself."""
         everything = {**_under(self._prefix), "revision": revision, "serializable": True}
         rows = self.ask("kv/range", everything).get("kvs", ())
         return zlib.crc32(json.dumps(rows, sort_keys=True).encode())
@@ -97,20 +97,20 @@ class Gateway:
         except (http.client.HTTPException, ValueError) as error:
             raise Unknown(f"{type(error).__name__}: {error}") from None
         try:
-            answer: dict[str, Any] = json.loads(data)
+            result: dict[str, Any] = json.loads(data)
         except ValueError:
             raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}") from None
         if response.status != 200:
-            problem = str(answer.get("message") or answer.get("error") or response.status)
+            problem = str(result.get("message") or result.get("error") or response.status)
             raise (Refused if problem.startswith(NOT_DONE) else Unknown)(problem)
-        return answer
+        return result
 
     def _read(self, key: str) -> Value:
-        answer = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
-        return next((json.loads(value) for value in _values(answer)), None)
+        response = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
+        return next((json.loads(value) for value in _values(response)), None)
 
     def _add(self, put: dict[str, str]) -> None:
-        """A guarded put first compares every element, so that members take long to apply it, as under heavy load."""
+        """Add an element. A guarded put first compares every element, so it is slow to apply, as under heavy load."""
         unleased = {**_under(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
         if not self._guarded:
             self.ask("kv/put", put)
@@ -118,9 +118,9 @@ class Gateway:
             raise Refused("an element has a lease")
 
     def _elements(self) -> Value:
-        ends = _under(self._prefix + ELEMENTS)
-        answer = self.ask("kv/range", {**ends, "serializable": self._serializable})
-        return tuple(int(value) for value in _values(answer))
+        key_range = _under(self._prefix + ELEMENTS)
+        response = self.ask("kv/range", {**key_range, "serializable": self._serializable})
+        return tuple(int(value) for value in _values(response))
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
         absent = {"target": "VERSION", "version": "0"}
@@ -131,7 +131,7 @@ class Gateway:
 
 
 def _under(prefix: str) -> dict[str, str]:
-    """The range of the keys with a prefix that ends in a slash; of all keys if it is empty."""
+    """Return the key range for a prefix that ends in a slash, or for all keys if the prefix is empty."""
     first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
     return {"key": encoded(first), "range_end": encoded(after)}
 
@@ -140,5 +140,5 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def _values(answer: dict[str, Any]) -> Iterable[str]:
-    return (base64.b64decode(row["value"]).decode() for row in answer.get("kvs", ()))
+def _values(response: dict[str, Any]) -> Iterable[str]:
+    return (base64.b64decode(row["value"]).decode() for row in response.get("kvs", ()))

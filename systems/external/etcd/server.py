@@ -1,4 +1,4 @@
-"""Starts the servers of etcd, and reads their state."""
+"""Starts etcd servers and reads their state."""
 
 from collections.abc import Sequence
 from contextlib import ExitStack, closing
@@ -13,7 +13,7 @@ PEERS = 2380
 
 
 class Etcd(Database):
-    """Servers of etcd, each a member of the one cluster."""
+    """The adapter for an etcd cluster."""
 
     ports = (CLIENTS, PEERS)
     programs = MappingProxyType(
@@ -55,8 +55,8 @@ class Etcd(Database):
 
     def remove_member(self, site: Site, member: Site) -> None:
         with closing(Gateway(site)) as gateway:
-            if identity := gateway.members().get(f"http://{member.address}:{PEERS}"):
-                gateway.ask("cluster/member/remove", {"ID": identity})
+            if member_id := gateway.members().get(f"http://{member.address}:{PEERS}"):
+                gateway.ask("cluster/member/remove", {"ID": member_id})
 
     def add_member(self, site: Site, member: Site) -> None:
         with closing(Gateway(site)) as gateway:
@@ -64,14 +64,14 @@ class Etcd(Database):
                 gateway.ask("cluster/member/add", {"peerURLs": [url]})
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Members must have had the same keys at the latest revision that all of them have come to."""
+        """Compare the members' keys at the latest revision that all of them have reached."""
         with ExitStack() as stack:
             gateways = {site.name: stack.enter_context(closing(Gateway(site))) for site in sites}
             revision = min(int(gateway.status()["header"]["revision"]) for gateway in gateways.values())
-            found = {name: gateway.hash(revision) for name, gateway in gateways.items()}
-        if len(set(found.values())) == 1:
+            hashes = {name: gateway.hash(revision) for name, gateway in gateways.items()}
+        if len(set(hashes.values())) == 1:
             return ""
-        return f"members differ at revision {revision}: " + ", ".join(f"{n} has hash {h}" for n, h in found.items())
+        return f"members differ at revision {revision}: " + ", ".join(f"{n} has hash {h}" for n, h in hashes.items())
 
 
 def _status(site: Site) -> dict[str, Any]:

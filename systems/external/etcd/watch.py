@@ -1,4 +1,4 @@
-"""Watches of etcd, through its JSON gateway."""
+"""etcd watches, through the JSON gateway."""
 
 import base64
 import http.client
@@ -25,10 +25,10 @@ class Keys(Gateway):
 
     def change(self, key: str, value: Value) -> int | None:
         if value is None:
-            answer = self.ask("kv/deleterange", {"key": encoded(key)})
-            return int(answer["header"]["revision"]) if answer.get("deleted") else None
-        answer = self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
-        return int(answer["header"]["revision"])
+            response = self.ask("kv/deleterange", {"key": encoded(key)})
+            return int(response["header"]["revision"]) if response.get("deleted") else None
+        response = self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+        return int(response["header"]["revision"])
 
     def compact(self, revision: int) -> None:
         self.ask("kv/compaction", {"revision": revision})
@@ -44,7 +44,7 @@ class Keys(Gateway):
             raise Unknown(f"{type(error).__name__}: {error}") from None
 
     def close(self) -> None:
-        """Close the socket only. The thread that reads a response must close that itself."""
+        """Close only the socket. The thread that reads a response must close the response itself."""
         with suppress(OSError):
             self._end.shutdown(socket.SHUT_RDWR)
         self._end.close()

@@ -1,4 +1,4 @@
-"""MariaDB Galera Cluster: every node takes writes, which are certified everywhere before they are committed."""
+"""MariaDB Galera Cluster: every node accepts writes, which are certified cluster-wide before they commit."""
 
 from splitbrain.support.units import SECOND
 

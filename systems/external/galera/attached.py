@@ -1,4 +1,4 @@
-"""The client for MariaDB servers that already run: a Galera cluster, or a primary with its replicas."""
+"""The client for existing MariaDB servers: a Galera cluster, or a primary with its replicas."""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -43,14 +43,14 @@ class MariaDBClient(ClusterClient):
     image_ports = "--port MYSQL_TCP_PORT MARIADB_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with closing(Session(site)) as opened:
+        with closing(Session(site)) as session:
             while True:
-                yield _status(opened)
+                yield _status(session)
 
     def announced(self, site: Site) -> Sequence[str]:
         rows = query(site, "show global status like 'wsrep_incoming_addresses'")
-        found = [address for _, value in rows for address in (value or "").split(",")]
-        return [address for address in found if ":" in address and not address.endswith(":0")]
+        addresses = [address for _, value in rows for address in (value or "").split(",")]
+        return [address for address in addresses if ":" in address and not address.endswith(":0")]
 
     def set_up(self, site: Site) -> None:
         self.database.set_up(writable(site, _takes_writes))
@@ -59,31 +59,31 @@ class MariaDBClient(ClusterClient):
         return Client(site if _takes_writes(site) else writable(site, _takes_writes))
 
     def remove(self, site: Site) -> None:
-        tables = "database" in site.settings
-        what = f"table if exists {tables_of(site)}" if tables else f"database if exists {site.prefix}"
-        for each in primaries(site, _takes_writes):
-            query(each, f"drop {what}")
+        uses_existing_database = "database" in site.settings
+        target = f"table if exists {tables_of(site)}" if uses_existing_database else f"database if exists {site.prefix}"
+        for primary in primaries(site, _takes_writes):
+            query(primary, f"drop {target}")
 
 
 def _takes_writes(site: Site) -> bool:
-    with closing(Session(site)) as opened:
-        return _status(opened).role != "replica"
+    with closing(Session(site)) as session:
+        return _status(session).role != "replica"
 
 
-def _status(opened: Session) -> Status:
-    """A replica must be recognised even if it is not read-only, because a write there would break replication."""
+def _status(session: Session) -> Status:
+    """Return the server's status. Detect a replica even if it is writable, because a write would break replication."""
     with os_errors(pymysql.Error):
-        found = {str(name).lower(): value for question in QUESTIONS for name, value in opened.ask(question)}
-        if found.get("wsrep_on") == "ON":
-            trouble = "" if found.get("wsrep_ready") == "ON" else "was not in the primary component"
-            return Status("member", found.get("wsrep_last_committed"), trouble)
-        follows = found.get("read_only") != "OFF" or found.get("slaves_running", "0") != "0"
+        variables = {str(name).lower(): value for statement in QUESTIONS for name, value in session.ask(statement)}
+        if variables.get("wsrep_on") == "ON":
+            trouble = "" if variables.get("wsrep_ready") == "ON" else "was not in the primary component"
+            return Status("member", variables.get("wsrep_last_committed"), trouble)
+        is_replica = variables.get("read_only") != "OFF" or variables.get("slaves_running", "0") != "0"
         try:
-            follows = follows or bool(opened.ask("show slave status"))
+            is_replica = is_replica or bool(session.ask("show slave status"))
         except pymysql.OperationalError as error:
-            if error.args[0] != ER.SPECIFIC_ACCESS_DENIED_ERROR:  # it takes a privilege
+            if error.args[0] != ER.SPECIFIC_ACCESS_DENIED_ERROR:  # The statement requires a privilege.
                 raise
-    return Status("replica", found.get("gtid_slave_pos")) if follows else Status(LEADER)
+    return Status("replica", variables.get("gtid_slave_pos")) if is_replica else Status(LEADER)
 
 
 CLIENT = MariaDBClient()

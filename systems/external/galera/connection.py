@@ -1,4 +1,4 @@
-"""Carries out operations on a server of MariaDB."""
+"""Executes operations on a MariaDB server."""
 
 import json
 from contextlib import AbstractContextManager
@@ -16,20 +16,21 @@ from .session import Session
 
 DATABASE = "splitbrain"
 NOT_DONE = (1040, 1047, 1049, 1146, 1205, 1213)
-"""Errors after which a transaction has certainly not happened: too many connections, a node that is not ready, no such
-database, no such table, a lock, a deadlock (also: not certified). Not so a key that is there already: a node repeats a
-statement by itself that is no part of a longer transaction, and what it finds may be from the time before."""
+"""The errors that mean a transaction had no effect: too many connections, node not ready, unknown database, unknown
+table, lock wait timeout, and deadlock (or failed certification). A duplicate key is not among them: a node retries
+autocommit statements, so the first attempt may have inserted the key.
+"""
 
 
 def table_prefix(site: Site) -> str:
-    """The beginning of the names of the run's tables. They are in the user's database, or else in a new one."""
+    """Return the prefix of the run's table names. They are in the configured database, or else in a new one."""
     if "database" in site.settings:
         return f"`{site.settings['database'].replace('`', '``')}`.{site.prefix}_"
     return f"{site.prefix or DATABASE}."
 
 
 def tables_of(site: Site) -> str:
-    """The run's tables, as a list in SQL."""
+    """Return the run's table names as an SQL list."""
     return ", ".join(table_prefix(site) + name for name in ("registers", "elements", "accounts"))
 
 
@@ -96,13 +97,13 @@ class Client:
         return value
 
     def _changes(self, statement: str, *arguments: str) -> bool:
-        """Whether the statement changes a row. It has a transaction, so that the node does not repeat it by itself."""
+        """Run a statement and return whether it matched a row. The explicit transaction prevents automatic retries."""
         with self._transaction():
             self._session.ask(statement, *arguments)
             return self._session.affected == 1
 
     def _transfer(self, source: int, target: int, amount: int) -> None:
-        """Read both balances, and lock them if that was chosen, then write both."""
+        """Read both balances, with locks if `transfer=locking`, and then write both."""
         ask, accounts = self._session.ask, f"{self._tables}accounts"
         with self._transaction():
             rows = ask(f"select * from {accounts} where number in (%s, %s){self._locks}", source, target)

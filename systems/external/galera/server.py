@@ -1,4 +1,4 @@
-"""Starts the servers of MariaDB, and reads their state."""
+"""Starts MariaDB servers and reads their state."""
 
 import shutil
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ from .session import GROUP, PORT, query
 INSTALL = "install MariaDB and Galera (Debian: mariadb-server galera-4 rsync lsof)"
 FLUSH = "innodb_flush_log_at_trx_commit"
 ACCOUNTS, BALANCE = 6, 10
-"""The accounts of the bank and what each holds at first, as the workload expects it."""
+"""The number of accounts and their initial balance, as the bank workload expects them."""
 TABLES = (
     "create table if not exists {tables}registers (name varchar(64) primary key, value text) engine = innodb",
     "create table if not exists {tables}elements (element bigint primary key) engine = innodb",
@@ -20,18 +20,19 @@ TABLES = (
     "insert ignore into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
 )
 TIMES = "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"
-"""How long nodes wait for each other: the keepalive must be shorter than a third of the suspicion."""
+"""Failure detection timeouts. The keepalive period must be less than a third of the suspect timeout."""
 
 
 RECOVERED = "s/.*WSREP: Recovered position:* *//p"
 START = f"""at=$("$0" "$@" --wsrep-recover 2>&1 | sed -n '{RECOVERED}' | tail -n 1)
 exec "$0" "$@" ${{at:+--wsrep-start-position="$at"}}"""
-"""What a shell does to start a node again, as the scripts of MariaDB do: a node that was killed does not know by itself
-what it has, and may take it for as much as the others have."""
+"""The shell script that restarts a node. Like MariaDB's own scripts, it first recovers the replication position: a
+killed node does not know its position, and might assume that it is up to date.
+"""
 
 
 class Galera(Database):
-    """Nodes of one cluster."""
+    """The adapter for a Galera cluster."""
 
     ports = (PORT, GROUP)
     programs = {
@@ -41,44 +42,49 @@ class Galera(Database):
     }
 
     def prepare(self, site: Site) -> None:
-        """Make the first node's tables, which the others copy if they are on the same machine."""
+        """Create the system tables, or copy them from the first node if it is on the same machine."""
         data = site.directory / "data"
-        first = site.directory.parent / next(iter(site.addresses)) / "data"
-        if not first.exists():
-            how = ("--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db")
+        first_data = site.directory.parent / next(iter(site.addresses)) / "data"
+        if not first_data.exists():
+            flags = ("--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db")
             run(
                 [
                     *unprivileged(),
                     site.binary("mariadb-install-db"),
-                    *how,
+                    *flags,
                     f"--datadir={data}",
                     "--innodb-log-file-size=8M",
                 ]
             )
         else:
-            shutil.copytree(first, data)
+            shutil.copytree(first_data, data)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         data = site.directory / "data"
-        again = (data / "grastate.dat").exists()
-        begins = site.first and not again
-        own = f"gmcast.listen_addr=tcp://{site.address}:{GROUP};pc.wait_prim_timeout=PT90S;gcache.size=16M"
+        is_restart = (data / "grastate.dat").exists()
+        bootstraps = site.first and not is_restart
+        provider_options = f"gmcast.listen_addr=tcp://{site.address}:{GROUP};pc.wait_prim_timeout=PT90S;gcache.size=16M"
         return [
             [
-                *(*unprivileged(), *(("sh", "-c", START) if again else ()), site.binary("mariadbd"), "--no-defaults"),
+                *(
+                    *unprivileged(),
+                    *(("sh", "-c", START) if is_restart else ()),
+                    site.binary("mariadbd"),
+                    "--no-defaults",
+                ),
                 *(f"--datadir={data}", "--skip-grant-tables"),
                 *(f"--socket={site.directory}/s", f"--pid-file={site.directory}/pid", f"--bind-address={site.address}"),
                 *("--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", "--innodb-log-file-size=8M"),
                 *("--innodb-buffer-pool-size=32M", "--wsrep-on=ON", f"--wsrep-provider={site.binary('galera')}"),
                 f"--innodb-flush-log-at-trx-commit={site.options.get(FLUSH, '1')}",
-                f"--wsrep-cluster-address=gcomm://{'' if begins else ','.join(site.addresses.values())}",
+                f"--wsrep-cluster-address=gcomm://{'' if bootstraps else ','.join(site.addresses.values())}",
                 *(f"--wsrep-node-address={site.address}", f"--wsrep-node-name={site.name}", "--wsrep-sst-method=rsync"),
-                f"--wsrep-provider-options={own};{TIMES}",
+                f"--wsrep-provider-options={provider_options};{TIMES}",
             ]
         ]
 
     def ready(self, site: Site) -> bool:
-        """Whether it is a member that has caught up."""
+        """Return whether the node is in the primary component and has caught up."""
         names = "'wsrep_ready', 'wsrep_local_state_comment', 'wsrep_cluster_status'"
         rows = query(site, f"show global status where variable_name in ({names})")
         return {value for _, value in rows} == {"ON", "Synced", "Primary"}

@@ -1,4 +1,4 @@
-"""Opens sessions with MariaDB through PyMySQL, which neither repeats a statement nor connects again."""
+"""Opens MariaDB sessions through PyMySQL, which neither retries statements nor reconnects."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -22,11 +22,11 @@ Rows = tuple[tuple[Any, ...], ...]
 
 
 class Session:
-    """A session with the node. Raises OSError if there is none. Unless it is `strict`, it has no timeouts."""
+    """A session with one node. Raises OSError if it cannot connect. Only a `strict` session has timeouts."""
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         self.affected = 0
-        """How many rows the last statement has found to change, also those that had the new value already."""
+        """The number of rows that the last statement matched, including rows that already had the new value."""
         with os_errors(pymysql.Error):
             self._driver = _connect(site, site.timeout if strict else None)
             self._cursor = self._driver.cursor()
@@ -39,23 +39,24 @@ class Session:
             self._driver.close()
 
     def ask(self, statement: str, *arguments: object) -> Rows:
-        """The rows of a statement. Raises the driver's errors."""
+        """Run a statement and return its rows. Raises the driver's errors."""
         self.affected = self._cursor.execute(statement, arguments or None)
         return tuple(self._cursor.fetchall())
 
 
 def query(site: Site, statement: str) -> Rows:
-    """The rows of a statement, in a session of its own. Raises OSError without an answer."""
-    with closing(Session(site)) as opened, os_errors(pymysql.Error):
-        return opened.ask(statement)
+    """Run a statement in a new session and return its rows. Raise OSError if it fails."""
+    with closing(Session(site)) as session, os_errors(pymysql.Error):
+        return session.ask(statement)
 
 
 def _settings(site: Site) -> Iterator[str]:
-    """The settings on which the verdict depends. A server that already runs may have any defaults."""
+    """Yield the session settings on which the verdict depends. An existing server may have any defaults."""
     isolation = site.options.get("isolation", "repeatable_read")
     yield f"transaction isolation level {ISOLATION[isolation]}"
     yield f"wsrep_sync_wait = {site.options.get('wsrep_sync_wait', '7')}"
-    yield "completion_type = no_chain"  # or a commit begins a transaction, in which later writes stay uncommitted
+    # Otherwise a commit could begin a new transaction, in which later writes would stay uncommitted.
+    yield "completion_type = no_chain"
     if isolation == "snapshot":
         yield "innodb_snapshot_isolation = on"
 
@@ -67,7 +68,7 @@ def _connect(site: Site, timeout: float | None, *, plain: bool = False) -> Any:
         password=site.settings.get("password", "").encode(),  # PyMySQL would encode it as Latin-1
         ssl=site.tls,
         ssl_disabled=plain or site.tls is None,
-        autocommit=True,  # or no write is ever committed
+        autocommit=True,  # Otherwise single-statement writes are never committed.
         client_flag=CLIENT.FOUND_ROWS,
         read_timeout=timeout,
         write_timeout=timeout,

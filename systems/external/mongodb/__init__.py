@@ -1,4 +1,4 @@
-"""MongoDB: a replica set, asked through pymongo, which finds the primary by itself."""
+"""MongoDB: a replica set, accessed through pymongo, which discovers the primary."""
 
 from ..declare import external
 from ..drivers import DRIVER
@@ -22,5 +22,5 @@ unwatched = external(
     isolation="snapshot-isolation",
     defaults={"rate": 100},
 )
-"""The system without the workload `watch`, which a running cluster must not get."""
+"""The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedMongoDB())

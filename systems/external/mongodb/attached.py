@@ -1,4 +1,4 @@
-"""The client for a replica set of MongoDB that already runs, a single server, or the routers of a sharded cluster."""
+"""The client for an existing MongoDB replica set, a single server, or the routers of a sharded cluster."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -29,9 +29,9 @@ class MongoDBClient(ClusterClient):
     image_ports = "--port MONGODB_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with member(site) as opened:
+        with member(site) as driver:
             while True:
-                state = opened.admin.command("hello")
+                state = driver.admin.command("hello")
                 if site.settings.get("replicaSet") not in (None, state.get("setName")):
                     raise ConnectionRefusedError(f"it is not in the replica set {site.settings['replicaSet']}")
                 position = state.get("lastWrite", {}).get("opTime", {}).get("ts")
@@ -47,15 +47,15 @@ class MongoDBClient(ClusterClient):
         return list(hello(site).get("hosts", ()))
 
     def set_up(self, site: Site) -> None:
-        with member(_primary(site)) as opened:
-            collection(opened, site).database.create_collection(site.prefix, check_exists=False)
+        with member(_primary(site)) as driver:
+            collection(driver, site).database.create_collection(site.prefix, check_exists=False)
 
     def connect(self, site: Site) -> Connection:
-        """The driver follows the addresses that servers announce. Behind mapped ports it gets the primary alone."""
-        given = {each.endpoint.lower() for each in site.servers()}
+        """Connect to the replica set, or directly to the primary if port mapping hides the advertised addresses."""
+        endpoints = {each.endpoint.lower() for each in site.servers()}
         for each in (site, *site.others):
             with suppress(OSError):
-                if given.intersection(self.announced(each) or given):
+                if endpoints.intersection(self.announced(each) or endpoints):
                     return Client(site)
                 break
         if site.options.get("reads") == "secondary":
@@ -63,8 +63,8 @@ class MongoDBClient(ClusterClient):
         return Client(_primary(site), direct=True)
 
     def remove(self, site: Site) -> None:
-        with member(_primary(site)) as opened:
-            collection(opened, site).drop()
+        with member(_primary(site)) as driver:
+            collection(driver, site).drop()
 
 
 def _primary(site: Site) -> Site:

@@ -1,4 +1,4 @@
-"""Carries out operations on a replica set of MongoDB."""
+"""Executes operations on a MongoDB replica set."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,16 +20,16 @@ from ..sql import steps_of
 from .link import collection, link, reason
 
 ELEMENTS = "elements"
-"""The document of the set. A linearizable read holds only for a single document."""
+"""The id of the document that holds the set. Reads are linearizable only for a single document."""
 FILLED = {"value": {"$exists": True}}
-"""A document without a value, such as the one that setting up writes, stands for an absent key."""
+"""Matches documents with a value. A document without one, as `set_up` writes, represents an absent key."""
 
 
 class Client:
-    """A driver for the whole replica set, or with `direct` for this server alone.
+    """A client for the whole replica set, or with `direct` for one server.
 
-    Each write also counts up the document's `version`. An update that changes nothing is not replicated, so a deposed
-    primary could acknowledge it, whatever the write concern.
+    Each write also increments the document's `version`. An update that changes nothing is not replicated, so a deposed
+    primary could acknowledge it regardless of the write concern.
     """
 
     def __init__(self, site: Site, *, direct: bool = False) -> None:
@@ -79,7 +79,7 @@ class Client:
 
     @contextmanager
     def outcomes(self) -> Iterator[None]:
-        """Raise Refused or Unknown for the driver's errors. A driver that retries may lose the primary in between."""
+        """Convert driver errors to Refused or Unknown. With retries, "no primary" may follow a sent request."""
         try:
             yield
         except PyMongoError as error:
@@ -87,8 +87,8 @@ class Client:
             raise (NoPrimary("no primary") if unsent else Unknown(reason(error))) from None
 
     def _read(self, key: Value, session: ClientSession | None = None) -> Value:
-        found = (self._reads if session is None else self.documents).find_one({"_id": key}, session=session)
-        return to_value((found or {}).get("value"))
+        document = (self._reads if session is None else self.documents).find_one({"_id": key}, session=session)
+        return to_value((document or {}).get("value"))
 
     def _update(self, key: Value, operator: str, value: Value, session: ClientSession | None = None) -> None:
         change = {operator: {"value": value}, "$inc": {"version": 1}}
@@ -105,21 +105,21 @@ class Client:
         with self._link.start_session() as session:
             session.start_transaction(ReadConcern("snapshot"))
             try:
-                done = steps_of(steps, partial(self._step, session))
+                results = steps_of(steps, partial(self._step, session))
             except PyMongoError as error:
                 raise (Refused if self.reconnects else Unknown)(f"before commit: {reason(error)}") from None
             try:
                 session.commit_transaction()
-            except PyMongoError as error:  # pymongo always repeats a commit, so even "no primary" proves nothing
+            except PyMongoError as error:  # pymongo always retries a commit, so even "no primary" is ambiguous.
                 raise Unknown(reason(error)) from None
-            return done
+            return results
 
     def _step(self, session: ClientSession, f: str, key: Value, value: Value) -> Value:
         if f == "r":
             return self._read(key, session)
         if f == "scan" and isinstance(key, tuple):
-            found = self.documents.find({"_id": {"$gte": key[0], "$lt": key[1]}, **FILLED}, session=session).sort("_id")
-            return to_value([(each["_id"], each["value"]) for each in found])
+            rows = self.documents.find({"_id": {"$gte": key[0], "$lt": key[1]}, **FILLED}, session=session).sort("_id")
+            return to_value([(each["_id"], each["value"]) for each in rows])
         if f == "delete":
             return self.documents.delete_one({"_id": key, **FILLED}, session=session).deleted_count == 1
         self._update(key, "$push" if f == "append" else "$set", value, session)
@@ -127,7 +127,7 @@ class Client:
 
 
 class _Answers(monitoring.CommandListener):
-    """Notes which server has answered last."""
+    """Records which server last completed a command."""
 
     server: object = None
 

@@ -17,11 +17,11 @@ Document: TypeAlias = dict[str, Any]
 Link: TypeAlias = MongoClient[Document]
 PORT: Final = 27017
 NAME: Final = "splitbrain"
-"""The name of the replica set, of the database and of the collection, unless a running cluster has others."""
+"""The name of the replica set, database and collection, except on an existing cluster with different names."""
 
 
 def link(sites: Sequence[Site], **given: Any) -> Link:
-    """A driver that knows these servers. It connects at its first command, and gives up before the bench does."""
+    """Return a driver for these servers. It connects lazily, and times out before the operation does."""
     site = sites[0]
     timeout = int(site.timeout * EARLIER * 1000)
     with ExitStack() as stack:
@@ -31,32 +31,32 @@ def link(sites: Sequence[Site], **given: Any) -> Link:
 
 @contextmanager
 def member(site: Site) -> Iterator[Link]:
-    """A driver that asks this server alone. Raises OSError in place of the driver's errors."""
-    site.connect().close()  # the driver would wait for a server that is down, and would not say why
+    """Open a driver for this server only, and convert the driver's errors to OSError."""
+    site.connect().close()  # Fail fast: the driver would wait for a server that is down, and hide the reason.
     try:
-        with link([site], directConnection=True, serverMonitoringMode="poll") as opened:
-            yield opened
+        with link([site], directConnection=True, serverMonitoringMode="poll") as driver:
+            yield driver
     except PyMongoError as error:
         raise ConnectionAbortedError(reason(error)) from None
 
 
 def hello(site: Site) -> Document:
-    """The server's answer about itself and its replica set. Raises OSError."""
-    with member(site) as opened:
-        return opened.admin.command("hello")
+    """Return the server's `hello` response, which describes it and its replica set. Raises OSError."""
+    with member(site) as driver:
+        return driver.admin.command("hello")
 
 
 def collection(opened: Link, site: Site) -> Collection[Document]:
-    """The collection with all data of the run."""
+    """Return the collection that holds all of the run's data."""
     return opened[site.settings.get("database", NAME)][site.prefix or NAME]
 
 
 def reason(error: PyMongoError) -> str:
-    """The driver's error without its dump of the answer, the topology and the timeouts."""
-    words = str(error)
+    """Return the error's message without the appended response, topology and timeouts."""
+    message = str(error)
     for dump in (", full error:", ", Timeout:", " (configured timeouts:"):
-        words = words.partition(dump)[0]
-    return words or type(error).__name__
+        message = message.partition(dump)[0]
+    return message or type(error).__name__
 
 
 def _login(site: Site) -> Document:

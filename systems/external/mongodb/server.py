@@ -1,4 +1,4 @@
-"""Starts the members of a replica set, reads their state, and changes who is a member."""
+"""Starts the members of a replica set, reads their state, and changes the membership."""
 
 from collections.abc import Sequence
 from functools import cache
@@ -17,13 +17,13 @@ from .connection import Client
 from .link import NAME, PORT, Document, Link, collection, link, member
 
 TIMES: Final = {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "catchUpTimeoutMillis": 1000}
-"""Shorter than MongoDB's own, with which an election begins only after ten seconds."""
+"""Shorter than MongoDB's defaults, which begin an election only after ten seconds."""
 ROLLBACK_LIMITS: Final = {"any": 2**31 - 1, "day": 86_400}
-"""Seconds of writes that a member rolls back. MongoDB's default is a day, and so a skip of time may abort a member."""
+"""How many seconds of writes a member may roll back. With MongoDB's default of a day, a time skip may abort it."""
 
 
 class MongoDB(Database):
-    """Servers of MongoDB, each a voting member of the one replica set."""
+    """The adapter for a MongoDB replica set in which every member votes."""
 
     ports = (PORT,)
     failover = 10 * SECOND
@@ -43,7 +43,7 @@ class MongoDB(Database):
         ]
 
     def ready(self, site: Site) -> bool:
-        """Whether it serves, or waits for the replica set to be founded."""
+        """Return whether the server is a primary or secondary, or is waiting for the replica set to be initiated."""
         state = _state(site)
         return bool(state["isWritablePrimary"] or state.get("secondary") or not (site.joins or "setName" in state))
 
@@ -51,8 +51,8 @@ class MongoDB(Database):
         servers = site.servers()
         if "setName" not in _state(site):
             members = [{"_id": each.number, "host": each.endpoint} for each in servers]
-            with link([site], directConnection=True) as opened:
-                opened.admin.command("replSetInitiate", {"_id": NAME, "members": members, "settings": TIMES})
+            with link([site], directConnection=True) as driver:
+                driver.admin.command("replSetInitiate", {"_id": NAME, "members": members, "settings": TIMES})
         _catch_up(servers)
 
     def role(self, site: Site) -> str:
@@ -65,25 +65,25 @@ class MongoDB(Database):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Members that have acknowledged the last write must be equal. If one lags behind, that is unknown."""
+        """Compare the members once all have acknowledged a new write. If one lags, the result is unknown."""
         _catch_up(sites)
         return unequal(sites, _documents)
 
     def remove_member(self, site: Site, member: Site) -> None:
-        with link(site.servers()) as opened:
-            if opened.admin.command("hello")["me"] == member.endpoint:
-                opened.admin.command("replSetStepDown", 10, secondaryCatchUpPeriodSecs=2)
+        with link(site.servers()) as driver:
+            if driver.admin.command("hello")["me"] == member.endpoint:
+                driver.admin.command("replSetStepDown", 10, secondaryCatchUpPeriodSecs=2)
                 raise Refused("it was the primary, and has stepped down")
-            config = _config(opened)
-            _reconfigure(opened, config, [each for each in config["members"] if each["host"] != member.endpoint])
+            config = _config(driver)
+            _reconfigure(driver, config, [each for each in config["members"] if each["host"] != member.endpoint])
 
     def add_member(self, site: Site, member: Site) -> None:
-        with link(site.servers()) as opened:
-            config = _config(opened)
+        with link(site.servers()) as driver:
+            config = _config(driver)
             members = config["members"]
             if all(each["host"] != member.endpoint for each in members):
                 new = {"_id": 1 + max(each["_id"] for each in members), "host": member.endpoint}
-                _reconfigure(opened, config, [*members, new])
+                _reconfigure(driver, config, [*members, new])
 
 
 def _state(site: Site) -> Document:
@@ -92,30 +92,30 @@ def _state(site: Site) -> Document:
 
 @cache
 def _observer(endpoint: str, timeout: float) -> Link:
-    """A driver for one server. It lives as long as its worker, because roles are asked for many times a second."""
+    """Return a driver for one server. It is cached, because roles are polled many times a second."""
     return MongoClient(endpoint, directConnection=True, timeoutMS=int(timeout * 1000))
 
 
 def _catch_up(sites: Sequence[Site]) -> None:
     """Make a write that all these members acknowledge."""
-    with link(sites, w=len(sites), heartbeatFrequencyMS=500) as opened:
-        collection(opened, sites[0]).update_one({"_id": 0}, {"$inc": {"version": 1}}, upsert=True)
+    with link(sites, w=len(sites), heartbeatFrequencyMS=500) as driver:
+        collection(driver, sites[0]).update_one({"_id": 0}, {"$inc": {"version": 1}}, upsert=True)
 
 
-def _config(opened: Link) -> Document:
-    """The primary's configuration. Raises Refused until a majority has it."""
-    answer = opened.admin.command("replSetGetConfig", commitmentStatus=True)
-    if not answer["commitmentStatus"]:
+def _config(driver: Link) -> Document:
+    """Return the primary's replica set configuration. Raise Refused until a majority has committed it."""
+    response = driver.admin.command("replSetGetConfig", commitmentStatus=True)
+    if not response["commitmentStatus"]:
         raise Refused("the last change of members is not committed yet")
-    config: Document = answer["config"]
+    config: Document = response["config"]
     return config
 
 
-def _reconfigure(opened: Link, config: Document, members: list[Document]) -> None:
+def _reconfigure(driver: Link, config: Document, members: list[Document]) -> None:
     if members != config["members"]:
-        opened.admin.command("replSetReconfig", {**config, "members": members, "version": config["version"] + 1})
+        driver.admin.command("replSetReconfig", {**config, "members": members, "version": config["version"] + 1})
 
 
 def _documents(site: Site) -> str:
-    with member(site) as opened:
-        return repr([sorted(each.items()) for each in collection(opened, site).find().sort("_id")])
+    with member(site) as driver:
+        return repr([sorted(each.items()) for each in collection(driver, site).find().sort("_id")])

@@ -1,4 +1,4 @@
-"""Change streams of MongoDB. A revision is the cluster time of a change."""
+"""MongoDB change streams. A revision is the cluster time of a change."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -13,11 +13,11 @@ from .connection import Client
 from .server import MongoDB
 
 PER_SECOND: Final = 1_000_000
-"""A cluster time as one number is its seconds times this, plus its counter."""
+"""A cluster time is encoded as `seconds * PER_SECOND + counter`."""
 
 
 class WatchedMongoDB(MongoDB):
-    """Members stay, because a new member has only the end of the oplog, and cannot serve earlier changes."""
+    """Disables membership changes, because a new member has only the end of the oplog and lacks earlier changes."""
 
     add_member = Database.add_member
     remove_member = Database.remove_member
@@ -48,11 +48,11 @@ class Documents:
         self._closed = False
 
     def change(self, key: str, value: Value) -> int | None:
-        documents, which = self._client.documents, {"_id": key}
+        documents, query = self._client.documents, {"_id": key}
         with self._client.outcomes():
-            done = documents.delete_one(which) if value is None else documents.replace_one(which, {"v": value}, True)
-        answer = done.raw_result or {}
-        return _revision(answer["operationTime"]) if answer["n"] else None
+            result = documents.delete_one(query) if value is None else documents.replace_one(query, {"v": value}, True)
+        response = result.raw_result or {}
+        return _revision(response["operationTime"]) if response["n"] else None
 
     def compact(self, revision: int) -> None:
         raise Refused("MongoDB trims its oplog only by size and age")
@@ -63,7 +63,8 @@ class Documents:
         with self._client.outcomes(), watch(start_at_operation_time=since, max_await_time_ms=200) as stream:
             while stream.alive and not self._closed:
                 event = stream.try_next()
-                if event and isinstance(key := event.get("documentKey", {}).get("_id"), str):  # not that of `set_up`
+                # Skip the document that `set_up` writes, whose id is a number.
+                if event and isinstance(key := event.get("documentKey", {}).get("_id"), str):
                     yield _revision(event["clusterTime"]), key, event.get("fullDocument", {}).get("v")
 
     def close(self) -> None:

@@ -21,5 +21,5 @@ unwatched = external(
     liveness=60 * SECOND,  # a former leader may need half a minute to catch up
     defaults={"rate": 200},
 )
-"""The system without the workload `watch`, which a running cluster must not get."""
+"""The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedNats())

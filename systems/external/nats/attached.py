@@ -1,4 +1,4 @@
-"""The client for NATS servers with JetStream that already run."""
+"""The client for existing NATS servers with JetStream."""
 
 import json
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from .connection import CLIENTS, Bucket
 
 REPLICAS: Final = 3
 SILENCE: Final = 1.5
-"""Seconds without a state of the bucket after which a server counts as cut off from the bucket's leader."""
+"""A server counts as cut off from the bucket's leader after this many seconds without a bucket state."""
 
 
 class NatsClient(ClusterClient):
@@ -36,13 +36,13 @@ class NatsClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         with closing(Bucket(site)) as bucket:
-            name, role, heard = bucket.info.get("server_name"), "", monotonic()
+            name, role, last_contact = bucket.info.get("server_name"), "", monotonic()
             inbox = bucket.run(bucket.driver.subscribe(bucket.driver.new_inbox()))
             while True:
                 for state in bucket.run(_poll(bucket, inbox)):
                     if "error" not in state and (leader := state.get("cluster", {"leader": name}).get("leader")):
-                        role, heard = LEADER if leader == name else "follower", monotonic()
-                yield Status(role) if monotonic() - heard < SILENCE else Status(trouble="had no leader")
+                        role, last_contact = LEADER if leader == name else "follower", monotonic()
+                yield Status(role) if monotonic() - last_contact < SILENCE else Status(trouble="had no leader")
 
     def announced(self, site: Site) -> Sequence[str]:
         with closing(Bucket(site)) as bucket:
@@ -61,9 +61,9 @@ class NatsClient(ClusterClient):
 
 
 async def _poll(bucket: Bucket, inbox: Subscription) -> list[dict[str, Any]]:
-    """Request the state of the bucket, and return the states that have arrived since the last call.
+    """Request the bucket's state, and return the states that have arrived since the last call.
 
-    Only the bucket's leader answers the request, so this waits just for the server's answer to a ping.
+    Only the bucket's leader responds to the request, so this waits only for the server's response to a ping.
     """
     await bucket.driver.publish(f"$JS.API.STREAM.INFO.{bucket.stream}", reply=inbox.subject)
     await bucket.driver.flush(bucket.timeout)  # type: ignore[arg-type]

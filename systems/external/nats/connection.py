@@ -1,4 +1,4 @@
-"""Carries out operations on a key-value bucket of NATS."""
+"""Executes operations on a NATS key-value bucket."""
 
 import json
 from contextlib import suppress
@@ -23,7 +23,7 @@ LARGE = 100_000
 
 
 class Bucket(Session):
-    """The run's bucket, at one server."""
+    """A connection to the run's bucket through one server."""
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         super().__init__(site, strict=strict)
@@ -78,12 +78,12 @@ class Bucket(Session):
                 raise Refused(f"NATS does not know {op.f}")
 
     def _encode(self, value: Value) -> bytes:
-        """The value as JSON. With `values=large`, a second line follows that the server cannot compress."""
+        """Encode a value as JSON. With `values=large`, append a line of incompressible padding."""
         text = json.dumps(value).encode()
         return text + b"\n" + shake_128(text).digest(LARGE) if self._large else text
 
     async def _last(self, key: str) -> tuple[Value, int]:
-        """The last value of a key and its revision; None and 0 if there is none."""
+        """Return a key's latest value and revision, or (None, 0) if the key is absent."""
         try:
             entry = await self._bucket.get(key)
         except KeyNotFoundError as error:  # nats-py raises this for a missing stream too
@@ -94,18 +94,18 @@ class Bucket(Session):
         return json.loads(text), entry.revision or 0
 
     async def _elements(self) -> Value:
-        """The driver's `stream_info` reads only the first page of subjects."""
-        found: list[int] = []
+        """Read the set page by page. The driver's `stream_info` would return only the first page of subjects."""
+        elements: list[int] = []
         while True:
-            page = {"subjects_filter": f"{self._subjects}element.>", "offset": len(found)}
-            answer = await self.stream_info(self.stream, page)
-            subjects = answer["state"].get("subjects") or {}
-            found += (int(subject.rpartition(".")[2]) for subject in subjects)
-            if not subjects or len(found) >= answer.get("total", 0):
-                return tuple(sorted(found))
+            page = {"subjects_filter": f"{self._subjects}element.>", "offset": len(elements)}
+            response = await self.stream_info(self.stream, page)
+            subjects = response["state"].get("subjects") or {}
+            elements += (int(subject.rpartition(".")[2]) for subject in subjects)
+            if not subjects or len(elements) >= response.get("total", 0):
+                return tuple(sorted(elements))
 
     async def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
-        """Write on condition that nothing was written since the old value was seen, by an operation before or now."""
+        """Write only if the key still has the revision at which this client saw `old`, now or earlier."""
         value, revision = self._seen.pop(key, (None, 0))
         if not revision or value != old:
             value, revision = await self._last(key)

@@ -1,4 +1,4 @@
-"""Starts the servers of NATS, and reads their state."""
+"""Starts NATS servers and reads their state."""
 
 import http.client
 import json
@@ -15,11 +15,11 @@ from ..kept_connections import ask_kept
 from .connection import CLIENTS, MONITOR, PEERS, STREAM, Bucket
 
 CREATION: Final = 5.0
-"""Seconds to wait for a new stream. A young cluster may drop the request in silence, and then `set_up` is repeated."""
+"""Seconds to wait for stream creation. A new cluster may silently drop the request; `set_up` is then retried."""
 
 
 class Nats(Database):
-    """Servers of one cluster, with JetStream."""
+    """The adapter for a NATS cluster with JetStream."""
 
     ports = (CLIENTS, MONITOR, PEERS)
     programs = MappingProxyType(
@@ -44,13 +44,13 @@ class Nats(Database):
         return [[site.binary("nats-server"), "-c", str(site.directory / "nats.conf")]]
 
     def ready(self, site: Site) -> bool:
-        seen = _monitor(site)
-        if not site.others:  # A single server is no cluster, and elects nobody.
+        status = _monitor(site)
+        if not site.others:  # A single server holds no election.
             return True
-        streams = _streams(seen)
-        meta = seen.get("meta_cluster", {})
-        everybody = meta.get("cluster_size") == len(site.addresses)
-        return bool(meta.get("leader")) and everybody and all(map(_is_replicated, streams))
+        streams = _streams(status)
+        meta = status.get("meta_cluster", {})
+        is_complete = meta.get("cluster_size") == len(site.addresses)
+        return bool(meta.get("leader")) and is_complete and all(map(_is_replicated, streams))
 
     def set_up(self, site: Site) -> None:
         with closing(Bucket(replace(site, timeout=CREATION))) as bucket:
@@ -68,21 +68,21 @@ class Nats(Database):
 
 
 def _is_replicated(stream: dict[str, Any]) -> bool:
-    """A server that has refused its damaged Raft snapshot goes on running, and lists the stream without replicas."""
+    """Check for a leader and replicas. A server that rejected a corrupt Raft snapshot stays up, but lists none."""
     return bool(stream["cluster"].get("leader") and stream["cluster"].get("replicas"))
 
 
 def _contents(site: Site) -> tuple[tuple[int, int], ...]:
-    """The last sequence number, and how many messages there are: a replica with a gap has the same last number."""
+    """Return the last sequence number and the message count. Only the count reveals a replica with a gap."""
     return tuple((one["state"]["last_seq"], one["state"]["messages"]) for one in _streams(_monitor(site)))
 
 
 def _monitor(site: Site) -> dict[str, Any]:
-    """What a server knows of JetStream."""
+    """Return the server's JetStream status from its monitoring port."""
 
     def connect() -> http.client.HTTPConnection:
         connection = http.client.HTTPConnection(site.address, MONITOR)
-        connection.auto_open = 0  # a connection that it made by itself would not come from the site
+        connection.auto_open = 0  # An automatic reconnect would bypass `site.connect`.
         connection.sock = site.connect(MONITOR)
         return connection
 
@@ -92,13 +92,13 @@ def _monitor(site: Site) -> dict[str, Any]:
 def _jetstream(connection: http.client.HTTPConnection) -> dict[str, Any]:
     try:
         connection.request("GET", "/jsz?accounts=true&streams=true")
-        seen: dict[str, Any] = json.loads(connection.getresponse().read())
+        status: dict[str, Any] = json.loads(connection.getresponse().read())
     except (http.client.HTTPException, ValueError) as error:
         raise Unknown(str(error)) from None
-    return seen
+    return status
 
 
-def _streams(seen: dict[str, Any]) -> list[dict[str, Any]]:
-    """Our stream as a server sees it, if it knows of it."""
-    accounts = seen.get("account_details") or ()
+def _streams(status: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the test's stream from a server's status, as a list that is empty if the server does not know it."""
+    accounts = status.get("account_details") or ()
     return [one for account in accounts for one in account.get("stream_detail") or () if one["name"] == STREAM]

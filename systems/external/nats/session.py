@@ -1,4 +1,4 @@
-"""A connection to NATS through nats-py, for callers that block. The driver's event loop has a thread of its own."""
+"""A blocking connection to NATS through nats-py. The driver's event loop runs in a separate thread."""
 
 import asyncio
 import json
@@ -18,17 +18,17 @@ from ..drivers import EARLIER, os_errors, words
 T = TypeVar("T")
 
 NOT_DONE: Final = (KeyWrongLastSequenceError, NoStreamResponseError, NoRespondersError)
-"""The leader has not proposed the write, because its condition does not hold or another write to the subject is under
-way; or nobody has received it. JetStream does not say of its other errors that nothing will come of the request.
-
-A replaced leader can refuse a write that the new leader applies. That is a bug of the server, and runs report it."""
+"""The errors that mean a write had no effect. Either no server received it, or the leader did not propose it, because
+its condition failed or another write to the subject was in progress. JetStream gives no such guarantee for other
+errors. A deposed leader can reject a write that the new leader applies. That is a server bug, and runs report it.
+"""
 
 
 class Session:
-    """Raises OSError if there is no connection.
+    """A session with one server. Raises OSError if it cannot connect.
 
-    Unless it is `strict`, the driver moves to another server when its own is gone. It keeps what is published meanwhile
-    and sends it then, also if the request has timed out.
+    Unless the session is `strict`, the driver fails over to another server. It buffers the messages published in the
+    meantime and sends them after reconnecting, even if their requests have timed out.
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
@@ -46,7 +46,7 @@ class Session:
 
     @property
     def info(self) -> dict[str, Any]:
-        """The server's greeting, for which nats-py has no public name."""
+        """The server's INFO message, which nats-py does not expose."""
         return self.driver._server_info
 
     def close(self) -> None:
@@ -54,41 +54,41 @@ class Session:
             self._loop.call_soon_threadsafe(self._end)
 
     def run(self, request: Coroutine[Any, Any, T]) -> T:
-        """The result of a request. Raises Refused or Unknown, at once if the connection ends."""
-        answer: Future[Any] = Future()
+        """Run a request and return its result. Raise Refused or Unknown, immediately if the connection closes."""
+        future: Future[Any] = Future()
         if self._closed.done():
             request.close()
         else:
-            answer = asyncio.run_coroutine_threadsafe(request, self._loop)
-            wait((answer, self._closed), return_when=FIRST_COMPLETED)
-        if not answer.done() or answer.cancelled():
+            future = asyncio.run_coroutine_threadsafe(request, self._loop)
+            wait((future, self._closed), return_when=FIRST_COMPLETED)
+        if not future.done() or future.cancelled():
             self.reconnects = False  # the driver has given up
             raise Unknown("the connection has ended")
         try:
-            result: T = answer.result()
+            result: T = future.result()
         except Error as error:
-            unheard = isinstance(error.__context__, NoRespondersError)
-            raise (Refused if unheard or isinstance(error, NOT_DONE) else Unknown)(words(error)) from None
+            has_no_responders = isinstance(error.__context__, NoRespondersError)
+            raise (Refused if has_no_responders or isinstance(error, NOT_DONE) else Unknown)(words(error)) from None
         return result
 
     async def api(self, method: str, body: dict[str, Any]) -> dict[str, Any]:
-        """Call a method of JetStream's API for which the driver has too few arguments."""
+        """Call the JetStream API directly, for parameters that the driver does not support."""
         message = await self.driver.request(f"$JS.API.{method}", json.dumps(body).encode(), self.timeout)
-        answer: dict[str, Any] = json.loads(message.data)
-        if "error" in answer:
-            APIError.from_error(answer["error"])  # it raises the error
-        return answer
+        response: dict[str, Any] = json.loads(message.data)
+        if "error" in response:
+            APIError.from_error(response["error"])  # it raises the error
+        return response
 
     async def stream_info(self, stream: str, body: dict[str, Any]) -> dict[str, Any]:
-        """The leader's answer about a stream. Raises Refused if a replica without a leader gives its old state."""
-        answer = await self.api(f"STREAM.INFO.{stream}", body)
-        if "cluster" in answer and not answer["cluster"].get("leader"):
+        """Return the leader's stream info. Raise Refused if a leaderless replica responds with its stale state."""
+        response = await self.api(f"STREAM.INFO.{stream}", body)
+        if "cluster" in response and not response["cluster"].get("leader"):
             raise Refused("the stream has no leader")
-        return answer
+        return response
 
     async def _connect(self, site: Site, strict: bool) -> None:
         async def failed(error: Exception) -> None:
-            """Without this the driver logs each error, and tries its first connection for two minutes."""
+            """Without this callback, the driver logs each error and retries its first connection for two minutes."""
             if not self._connected:
                 raise error
 
@@ -96,10 +96,10 @@ class Session:
             self._end()
 
         password = site.settings.get("password")
-        given: Any = {"user": site.settings["user"], "password": password} if "user" in site.settings else {}
-        given = given or {"token": password}
-        given |= {"allow_reconnect": False, "connect_timeout": site.timeout} if strict else {}
-        await self.driver.connect(f"nats://{site.endpoint}", failed, closed_cb=closed, tls=site.tls, **given)
+        options: Any = {"user": site.settings["user"], "password": password} if "user" in site.settings else {}
+        options = options or {"token": password}
+        options |= {"allow_reconnect": False, "connect_timeout": site.timeout} if strict else {}
+        await self.driver.connect(f"nats://{site.endpoint}", failed, closed_cb=closed, tls=site.tls, **options)
         self._connected = True
 
     def _end(self) -> None:

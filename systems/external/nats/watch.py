@@ -1,4 +1,4 @@
-"""A stream of NATS JetStream, followed by an ordered consumer. Revisions are the stream's sequence numbers."""
+"""Follows a JetStream stream with an ordered consumer. Revisions are the stream's sequence numbers."""
 
 import json
 from collections.abc import Iterator
@@ -44,7 +44,7 @@ class Stream(Session):
         for change in self._consume(start):
             if change[0] > start:
                 state = self.run(self.stream_info(STREAM, {}))["state"]
-                if state["last_seq"] >= change[0]:  # or the answer is that of a server that lags behind
+                if state["last_seq"] >= change[0]:  # Otherwise the state came from a lagging server.
                     yield state["first_seq"] if state["first_seq"] > start else change
                 return
             yield change

@@ -1,4 +1,4 @@
-"""PostgreSQL: a single server, which is killed and started again."""
+"""PostgreSQL: a single server, which is killed and restarted."""
 
 from ...system import TRANSACTIONAL
 from ..declare import external
@@ -24,5 +24,5 @@ unwatched = external(
     tempo=1.0,
     servers=1,
 )
-"""The system without the workload `watch`, which a running cluster must not get."""
+"""The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedPostgres())

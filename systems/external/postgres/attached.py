@@ -1,4 +1,4 @@
-"""The client for PostgreSQL servers that already run. Operations go to the primary."""
+"""The client for existing PostgreSQL servers. Operations go to the primary."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -42,17 +42,17 @@ class PostgresClient(ClusterClient):
     image_ports = "--port --p PGPORT POSTGRESQL_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with os_errors(psycopg.Error), closing(session(site)) as opened:
+        with os_errors(psycopg.Error), closing(session(site)) as connection:
             while True:
-                [(replica, position)] = opened.execute(STATUS)
-                yield Status("replica" if replica else LEADER, position)
+                [(is_replica, position)] = connection.execute(STATUS)
+                yield Status("replica" if is_replica else LEADER, position)
 
     def set_up(self, site: Site) -> None:
         tables = TABLES.format(schema=site.prefix)
         query(primary(site), f"create schema if not exists {site.prefix}; {tables}")
 
     def remove(self, site: Site) -> None:
-        """Drop the schema at every primary, because a promoted replica may run beside the old one."""
+        """Drop the schema on every primary, because a promoted replica may run alongside the old primary."""
         for each in primaries(site, lambda each: not follows(each)):
             query(each, f"drop schema if exists {site.prefix} cascade")
 

@@ -1,4 +1,4 @@
-"""Carries out operations on a server of PostgreSQL."""
+"""Executes operations on a PostgreSQL server."""
 
 import json
 from contextlib import AbstractContextManager
@@ -20,9 +20,10 @@ ISOLATION = {
     "read_committed": "read committed",
 }
 NOT_DONE = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
-"""Beginnings of SQLSTATEs after which a transaction has certainly not happened: it could not be serialized, a
-deadlock, a lock, a server that starts, too many connections, a server that only reads, a broken constraint. The class
-of an error tells too little: `OperationalError` is a broken connection, and a serialization failure too."""
+"""The SQLSTATE prefixes that mean a transaction had no effect: serialization failure, deadlock, lock not available,
+server starting, too many connections, read-only server, and constraint violation. Exception classes are too coarse:
+`OperationalError` covers both a broken connection and a serialization failure.
+"""
 
 
 class Client:
@@ -30,13 +31,13 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._schema = site.prefix or "public"  # in every statement, because a pooler may lose a search path
-        opened = session(primary(site) if site.others else site) if is_strict(site) else default_session(site)
-        self.answered_by = opened.info.host, opened.info.port
-        self.close = opened.close
-        self._ask = opened.cursor().execute
+        connection = session(primary(site) if site.others else site) if is_strict(site) else default_session(site)
+        self.answered_by = connection.info.host, connection.info.port
+        self.close = connection.close
+        self._ask = connection.cursor().execute
         level = ISOLATION[site.options.get("isolation", "serializable")]
         self._begin = f"begin isolation level {level}"  # a pooler may lose the session's default too
-        with closed_on_error(opened), os_errors(psycopg.Error):
+        with closed_on_error(connection), os_errors(psycopg.Error):
             self._ask(f"set default_transaction_isolation = '{level}'")
 
     def invoke(self, op: Invocation) -> Value:
@@ -91,7 +92,7 @@ class Client:
         return value
 
     def _transfer(self, source: int, target: int, amount: int) -> None:
-        """Read both balances, then write both: what an application does, and what isolation is for."""
+        """Read both balances and then write both, as an application would. This relies on transaction isolation."""
         accounts = f"{self._schema}.accounts"
         with self._transaction():
             rows = self._ask(f"select number, balance from {accounts} where number in (%s, %s)", (source, target))

@@ -1,4 +1,4 @@
-"""Starts the servers of PostgreSQL, and reads their state."""
+"""Starts a PostgreSQL server and reads its state."""
 
 from collections.abc import Sequence
 
@@ -14,7 +14,7 @@ INSTALL = "install PostgreSQL (Debian: postgresql; PyPI: pgserver)"
 HAS_SYNCFS = 14
 """The first version that can sync its directory with one call."""
 ACCOUNTS, BALANCE = 6, 10
-"""The accounts of the bank and what each holds at first, as the workload expects it."""
+"""The number of accounts and their initial balance, as the bank workload expects them."""
 TABLES = f"""
 create table if not exists {{schema}}.registers (key text primary key, value text);
 create table if not exists {{schema}}.elements (element bigint primary key);
@@ -23,17 +23,17 @@ insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0,
 on conflict do nothing;
 """
 WITHOUT_BROKEN_LOCK = 'grep -qs "^[0-9]" "$0/postmaster.pid" || rm -f "$0/postmaster.pid"; exec "$@"'
-"""After a kill in its start, PostgreSQL finds a lock file without a process id, and leaves it to the operator."""
+"""Removes a lock file without a process id. A kill during startup leaves one, and PostgreSQL then will not start."""
 
 
 def program(name: str) -> Program:
-    """One of PostgreSQL's programs."""
+    """Describe where to find a PostgreSQL executable."""
     wheel = f"pgserver:pginstall/bin/{name}"
-    return Program(install=INSTALL, places=(*(f"{place}/{name}" for place in PLACES), wheel))
+    return Program(install=INSTALL, places=(*(f"{folder}/{name}" for folder in PLACES), wheel))
 
 
 class Postgres(Database):
-    """One server of PostgreSQL."""
+    """The adapter for a single PostgreSQL server."""
 
     ports = (PORT,)
     programs = {name: program(name) for name in ("postgres", "initdb")}
@@ -57,32 +57,33 @@ class Postgres(Database):
 
 
 def initialize(site: Site) -> None:
-    """Make a database in the server's directory, which everybody may use."""
+    """Create the server's data directory, and allow all connections without a password."""
     data = site.directory / "data"
-    how = ("--auth", "trust", "--username", USER, "--encoding", "UTF8", "--locale", "C", "--no-sync")
-    run([*unprivileged(), site.binary("initdb"), "--pgdata", str(data), *how])
+    flags = ("--auth", "trust", "--username", USER, "--encoding", "UTF8", "--locale", "C", "--no-sync")
+    run([*unprivileged(), site.binary("initdb"), "--pgdata", str(data), *flags])
     with (data / "pg_hba.conf").open("a") as rules:
         rules.write("host all all all trust\nhost replication all all trust\n")
     if int((data / "PG_VERSION").read_text().partition(".")[0]) >= HAS_SYNCFS:
-        with (data / "postgresql.conf").open("a") as settings:  # or each start after a kill syncs a thousand files
+        # Otherwise each restart after a kill syncs a thousand files.
+        with (data / "postgresql.conf").open("a") as settings:
             settings.write("recovery_init_sync_method = syncfs\n")
 
 
 def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
-    """The command of a server with these settings, and others that suit a short run."""
-    given = {
+    """Return the server's command line. `settings` override defaults that suit a short run."""
+    all_settings = {
         "listen_addresses": site.address,
         "port": str(PORT),
         "unix_socket_directories": "",
         "dynamic_shared_memory_type": "mmap",
         "shared_buffers": "16MB",
-        "max_files_per_process": "128",  # each start tries whether it can open so many
+        "max_files_per_process": "128",  # At each start, the server test-opens this many files.
         "log_checkpoints": "off",
         "deadlock_timeout": "50ms",
         **settings,
     }
     data = site.directory / "data"
-    chosen = [word for name, value in given.items() for word in ("-c", f"{name}={value}")]
+    flags = [word for name, value in all_settings.items() for word in ("-c", f"{name}={value}")]
     return [
         "sh",
         "-c",
@@ -92,5 +93,5 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
         site.binary("postgres"),
         "-D",
         str(data),
-        *chosen,
+        *flags,
     ]

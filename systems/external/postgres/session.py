@@ -1,4 +1,4 @@
-"""Opens sessions with PostgreSQL through psycopg, which neither repeats a statement nor connects again."""
+"""Opens PostgreSQL sessions through psycopg, which neither retries statements nor reconnects."""
 
 import ssl
 from collections.abc import Generator
@@ -17,13 +17,13 @@ PORT: Final = 5432
 USER: Final = "postgres"
 SSL_MODES: Final = {"prefer": "prefer", "unverified": "require", "ca": "verify-ca", "on": "verify-full"}
 UNTRUSTED: Final = ("certificate verify failed", "does not match host name")
-"""libpq reports a certificate that it does not trust only in words."""
+"""libpq reports an untrusted certificate only in the error message."""
 
 Row = tuple[Any, ...]
 
 
 class Session(psycopg.Connection[Row]):
-    """A connection whose statements raise TimeoutError after `seconds`. psycopg itself waits for a paused server."""
+    """A connection whose statements raise TimeoutError after `seconds`. psycopg alone hangs on a paused server."""
 
     seconds = inf
 
@@ -32,43 +32,43 @@ class Session(psycopg.Connection[Row]):
 
 
 def session(site: Site, **given: Any) -> Session:
-    """A session with this server, with timeouts and without prepared statements. Raises OSError if there is none."""
-    own = {"host": site.address, "port": site.port, "target_session_attrs": "any"}
-    opened = _connect(site, **own, connect_timeout=ceil(site.timeout), prepare_threshold=None, **given)
-    opened.seconds = site.timeout
-    return opened
+    """Connect to this server, with timeouts and without prepared statements. Raise OSError on failure."""
+    target = {"host": site.address, "port": site.port, "target_session_attrs": "any"}
+    connection = _connect(site, **target, connect_timeout=ceil(site.timeout), prepare_threshold=None, **given)
+    connection.seconds = site.timeout
+    return connection
 
 
 def default_session(site: Site) -> Session:
-    """A session with the driver's defaults, at the first server that libpq finds to take writes. Raises OSError."""
+    """Connect with the driver's defaults to the first writable server that libpq finds. Raise OSError on failure."""
     servers = (site, *site.others)
     hosts, ports = ",".join(each.address for each in servers), ",".join(str(each.port) for each in servers)
     return _connect(site, host=hosts, port=ports, target_session_attrs="read-write")
 
 
 def query(site: Site, statements: str) -> list[Row]:
-    """The rows of the first of these statements, in a session of their own. Raises OSError without an answer."""
-    with os_errors(psycopg.Error), closing(session(site)) as opened:
-        cursor = opened.execute(statements)
+    """Run statements in a new session, and return the rows of the first. Raise OSError on failure."""
+    with os_errors(psycopg.Error), closing(session(site)) as connection:
+        cursor = connection.execute(statements)
         return cursor.fetchall() if cursor.description else []
 
 
 def follows(site: Site) -> bool:
-    """Whether the server is a replica."""
+    """Return whether the server is a replica."""
     return query(site, "select pg_is_in_recovery()") == [(True,)]
 
 
 def primary(site: Site) -> Site:
-    """The first server that takes writes, beginning with this one. Raises OSError if there is none."""
+    """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
     return writable(site, lambda each: not follows(each))
 
 
-def _connect(site: Site, **given: Any) -> Session:
+def _connect(site: Site, **parameters: Any) -> Session:
     settings = site.settings
     user = settings.get("user", USER)
-    given |= {"user": user, "dbname": settings.get("database", user), "password": settings.get("password")}
-    try:  # an empty `hostaddr` keeps PGHOSTADDR from leading elsewhere
-        return Session.connect(autocommit=True, hostaddr="", gssencmode="disable", **_tls(site), **given)
+    parameters |= {"user": user, "dbname": settings.get("database", user), "password": settings.get("password")}
+    try:  # An empty `hostaddr` prevents PGHOSTADDR from redirecting the connection.
+        return Session.connect(autocommit=True, hostaddr="", gssencmode="disable", **_tls(site), **parameters)
     except psycopg.errors.ConnectionTimeout:
         raise TimeoutError("timed out") from None
     except psycopg.Error as error:
@@ -94,7 +94,7 @@ def _tls(site: Site) -> dict[str, Any]:
 
 
 def _until(deadline: float, steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
-    """psycopg resumes the steps of a statement ten times a second, also if nothing has arrived."""
+    """Add a deadline to a statement's generator. psycopg resumes it ten times a second, even without new data."""
     try:
         awaited = next(steps)
         while monotonic() < deadline:

@@ -1,7 +1,8 @@
-"""Logical replication of PostgreSQL, through the streaming protocol and the plugin test_decoding.
+"""PostgreSQL logical replication, through the streaming protocol and the test_decoding plugin.
 
-A writer does not learn where its commit is in the log. So each transaction ends with a logical message, under a lock,
-and the position of this message is its revision. Each stream reads from a copy of one slot, which compaction advances.
+A writer cannot learn the log position of its commit. Each transaction therefore ends by emitting a logical message
+under a lock, and that message's position is its revision. Each stream reads from a copy of one replication slot, which
+compaction advances.
 """
 
 import os
@@ -44,7 +45,7 @@ class WatchedPostgres(Postgres):
 
 
 class Table:
-    """The table as a `Feed`. A replication connection takes SQL too, but no parameters."""
+    """The table as a `Feed`. A replication connection also accepts SQL, but without bound parameters."""
 
     def __init__(self, site: Site) -> None:
         self._session = session(site, replication="database")
@@ -52,7 +53,7 @@ class Table:
         self._reading = threading.Lock()
 
     def close(self) -> None:
-        """libpq's connection must not be freed while another thread reads from it, so that one is woken first."""
+        """Wake the reading thread and then close, because libpq's connection must not be freed while in use."""
         with suppress(OSError):  # it was broken already
             self._socket.shutdown(socket.SHUT_RDWR)
         with self._reading:
@@ -94,7 +95,7 @@ class Table:
                 rows.clear()
 
     def _copied(self, command: str) -> Iterator[bytes]:
-        """The messages of a replication stream. psycopg has no interface for it, so this uses that of libpq."""
+        """Yield the messages of a replication stream. psycopg has no interface for this, so use libpq directly."""
         libpq = self._session.pgconn
         libpq.send_query(command.encode())
         while libpq.is_busy():

@@ -1,4 +1,4 @@
-"""PySyncObj: Raft as a Python library, in a small server of ours (program.py)."""
+"""PySyncObj: a Raft library for Python, tested through the small server in program.py."""
 
 from ...system import Tolerance, everyone, one_or_minority
 from ..declare import external
@@ -10,8 +10,8 @@ system = external(
     PySyncObj(),
     note="with a journal all servers may be killed; without one a killed server loses its Raft state",
     workloads=("register", "set"),
-    # No large values: a leader resends its backlog after each answer, until 50 ms have passed. In the simulator
-    # computing takes no time, so such a run goes on for hours.
+    # Large values are not offered. After each response, a leader resends its backlog until 50 ms have passed.
+    # Computation takes no simulated time, so such a run would take hours.
     options={"journal": ("yes", "no"), "reads": ("replicated", "local"), "values": ("small",)},
     tolerance=Tolerance(kill=everyone, pause=one_or_minority),
     defaults={"rate": 60},

@@ -1,4 +1,4 @@
-"""Carries out operations on a server of PySyncObj."""
+"""Executes operations on a PySyncObj server."""
 
 import json
 import socket
@@ -14,7 +14,7 @@ CLIENTS, PEERS = 7000, 7001
 
 
 def ask_once(site: Site, f: str) -> Value:
-    """What the server itself has, asked on a connection of its own."""
+    """Query the server's local state on a new connection."""
     with closing(Client(site)) as client:
         return client.ask(f, None, None, local=True)
 
@@ -28,7 +28,7 @@ class Client:
         self._file = self._socket.makefile("rw")
 
     def close(self) -> None:
-        with suppress(OSError):  # it has ended already
+        with suppress(OSError):  # already closed
             self._socket.shutdown(socket.SHUT_RDWR)
         self._file.close()
         self._socket.close()
@@ -37,7 +37,7 @@ class Client:
         return self.ask(op.f, op.key, op.input, local=self._local)
 
     def ask(self, f: str, key: Value, given: Value, *, local: bool = False) -> Value:
-        """The answer of the server. Raises Refused or Unknown as the server says, OSError if it says nothing."""
+        """Send a request and return its result. Raise Refused, Unknown or OSError if it fails."""
         print(json.dumps([f, key, given, local]), file=self._file, flush=True)
         line = self._file.readline()
         if not line:

@@ -1,10 +1,10 @@
-"""A server on PySyncObj: registers and a set, replicated by its Raft, asked in JSON lines over TCP.
+"""A server with registers and a set, replicated by PySyncObj. It speaks JSON lines over TCP.
 
     python -m splitbrain.systems.external.pysyncobj.program ADDRESS PORT JOURNAL ADDRESS:PORT...
 
-The last arguments are the places of all members of the cluster for each other, this one's first. JOURNAL is the file of
-its log, "" for none; what it has forgotten of that is in a snapshot beside it. Each line is [f, key, input, local]; the
-answer is ["ok", output] or [outcome, what went wrong].
+The last arguments are the peer addresses of all members, starting with this one. JOURNAL is the path of the Raft log,
+or "" for none; the snapshot is stored next to it. A request is [f, key, input, local], and a response is ["ok", output]
+or [outcome, error message].
 """
 
 import json
@@ -22,13 +22,13 @@ from pysyncobj import (  # type: ignore[import-untyped]
 )
 
 PATIENCE = 1.8
-"""Seconds that the cluster has to carry out an operation."""
+"""The timeout of a replicated operation, in seconds."""
 NOT_DONE = (FAIL_REASON.QUEUE_FULL, FAIL_REASON.MISSING_LEADER, FAIL_REASON.REQUEST_DENIED)
-"""After these an operation never happens. After others it may have happened, or still does."""
+"""The errors that mean an operation had no effect. After any other, it may have taken effect, or may do so later."""
 
 
 class Store(SyncObjConsumer):  # type: ignore[misc]
-    """The replicated state. Snapshots hold what is set here after the constructor of the library, and nothing else."""
+    """The replicated state. Snapshots contain exactly the attributes that are set after `super().__init__()`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -36,7 +36,7 @@ class Store(SyncObjConsumer):  # type: ignore[misc]
         self.elements: set[int] = set()
 
     def look(self, key: str | None) -> Any:
-        """What this member has: a register, or all elements."""
+        """Read a register from local state, or the whole set if `key` is None."""
         return sorted(self.elements) if key is None else self.registers.get(key)
 
     @replicated  # type: ignore[untyped-decorator]
@@ -60,17 +60,17 @@ class Store(SyncObjConsumer):  # type: ignore[misc]
 
 
 def member(store: Store, me: str, others: list[str], journal: str, **settings: Any) -> SyncObj:
-    """This member of the cluster, which replicates the store. `settings` are further ones of SyncObjConf.
+    """Create the cluster member that replicates `store`. `settings` are extra arguments for SyncObjConf.
 
-    The log is compacted now and then: what it has forgotten is in a snapshot, which must be a file as the journal is.
+    The log is periodically compacted into a snapshot, so a persistent journal needs a snapshot file too.
     """
-    kept = {"journalFile": journal, "fullDumpFile": f"{journal}.snapshot"} if journal else {}
+    files = {"journalFile": journal, "fullDumpFile": f"{journal}.snapshot"} if journal else {}
     times = {"raftMinTimeout": 0.4, "raftMaxTimeout": 1.4, "appendEntriesPeriod": 0.05}
-    return SyncObj(me, others, SyncObjConf(**{**times, "bindAddress": me, **kept, **settings}), consumers=[store])
+    return SyncObj(me, others, SyncObjConf(**{**times, "bindAddress": me, **files, **settings}), consumers=[store])
 
 
 class Handler(socketserver.StreamRequestHandler):
-    """A connection of a client."""
+    """Serves one client connection."""
 
     def handle(self) -> None:
         for line in self.rfile:
@@ -78,7 +78,7 @@ class Handler(socketserver.StreamRequestHandler):
 
 
 def answer(f: str, key: str | None, given: Any, local: bool) -> list[Any]:
-    """Carry out an operation, and say what came of it."""
+    """Execute a request and return its response."""
     if f == "role":
         leader = cluster._getLeader()
         return ["ok", "" if leader is None else "leader" if cluster._isLeader() else "follower"]

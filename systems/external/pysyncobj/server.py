@@ -1,4 +1,4 @@
-"""Starts the servers of PySyncObj, and reads their state."""
+"""Starts PySyncObj servers and reads their state."""
 
 import importlib.util
 import os
@@ -15,7 +15,7 @@ from .connection import CLIENTS, PEERS, Client, ask_once
 
 
 class PySyncObj(Database):
-    """Servers with a replicated state, which is lost with its process unless there is a journal."""
+    """The adapter for a PySyncObj cluster. Without a journal, a killed server loses its state."""
 
     programs: Mapping[str, Program] = MappingProxyType({})
 

@@ -1,4 +1,4 @@
-"""The client for RabbitMQ nodes that already run. AMQP does not report which node leads a queue."""
+"""The client for existing RabbitMQ nodes. AMQP does not report which node leads a queue."""
 
 from contextlib import closing
 
@@ -28,7 +28,7 @@ class RabbitMQClient(ClusterClient):
     def watch(self, site: Site) -> Statuses:
         with closing(Channel(site)) as channel:
             while True:
-                channel.ask("basic_qos")  # the node answers this without any other node
+                channel.ask("basic_qos")  # This request involves no other node.
                 yield Status("member")
 
     def set_up(self, site: Site) -> None:

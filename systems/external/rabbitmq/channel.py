@@ -1,4 +1,4 @@
-"""A channel to RabbitMQ through pika, which neither repeats a request nor connects again."""
+"""A channel to RabbitMQ through pika, which neither retries requests nor reconnects."""
 
 from collections import deque
 from typing import Any, Final
@@ -11,8 +11,9 @@ from ...database import Site, Unknown, closed_on_error
 from ..drivers import EARLIER, os_errors, words
 
 BEAT: Final = 2
-"""Seconds of silence, twice, after which the server gives up a connection and puts back what it has handed out. With
-the default of 60 s the last read of a run could miss these messages, so both values of `driver` have this one."""
+"""The heartbeat interval in seconds. After two silent intervals, the server drops the connection and requeues its
+unacknowledged messages. With the default of 60 s the final read could miss them, so `driver=defaults` uses this too.
+"""
 PERSISTENT: Final = 2
 
 
@@ -23,10 +24,10 @@ class Closed(ConnectionAbortedError):  # noqa: N818
 
 
 class Channel:
-    """The only channel of its connection. Unless it is `strict`, its requests have no timeout.
+    """A connection with a single channel. Requests have a timeout only if it is `strict`.
 
-    Raises Closed, or another OSError if the connection breaks or the time is up. It runs pika's event loop while it
-    waits: `BlockingConnection` has no timeouts, and `Connection` leaves its descriptors open.
+    Methods raise Closed, or another OSError for a broken connection or a timeout. The class runs pika's event loop
+    while it waits, because `BlockingConnection` has no timeouts and `Connection` leaves its descriptors open.
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
@@ -47,7 +48,7 @@ class Channel:
             self._channel.add_callback(lambda _: self._tell(None), [Basic.GetEmpty], one_shot=False)
 
     def close(self) -> None:
-        """End the connection at once. pika's public `close` would wait for the server."""
+        """Close the connection immediately. pika's public `close` would wait for the server."""
         loop, self._loop = self._loop, None
         if loop is not None:
             if self._connection.is_open:
@@ -57,42 +58,42 @@ class Channel:
             loop.close()
 
     def ask(self, request: str, *arguments: object, **named: object) -> Any:
-        """The server's answer to pika's method of this name."""
+        """Call the pika channel method named `request`, and return the server's response."""
         with os_errors(AMQPError):
             getattr(self._channel, request)(*arguments, **named, callback=self._tell)
         return self._next(self._timeout)
 
     def confirm(self) -> None:
-        """Have the server confirm the messages that are published from now on."""
+        """Enable publisher confirms."""
         self.ask("confirm_delivery", lambda frame: self._tell(frame.method))
         self._confirms = True
 
     def publish(self, queue: str, body: bytes) -> None:
-        """Send a persistent message. With confirms, raises Unknown unless the queue has taken it."""
+        """Send a persistent message. With confirms, raise Unknown unless the queue accepted it."""
         self._send("basic_publish", "", queue, body, pika.BasicProperties(delivery_mode=PERSISTENT), mandatory=True)
         if self._confirms and not isinstance(self._next(self._timeout), Basic.Ack):
-            raise Unknown("not confirmed")  # also if the message comes back, although it is acknowledged afterwards
+            raise Unknown("not confirmed")  # This includes a returned message, although an ack follows it.
 
     def get(self, queue: str) -> tuple[int, bytes] | None:
-        """The tag and the body of the next message, which must be acknowledged; None if the queue is empty."""
+        """Return the next message's tag and body, or None if the queue is empty. The caller must acknowledge it."""
         with os_errors(AMQPError):
-            self._channel.basic_get(queue, lambda _, got, __, body: self._tell((got.delivery_tag, body)))
-        while isinstance(answer := self._next(self._timeout), Basic.Return):
-            pass  # of a message that was published without confirms
-        return answer  # type: ignore[no-any-return]
+            self._channel.basic_get(queue, lambda _, method, __, body: self._tell((method.delivery_tag, body)))
+        while isinstance(response := self._next(self._timeout), Basic.Return):
+            pass  # Skip returned messages that were published without confirms.
+        return response  # type: ignore[no-any-return]
 
     def acknowledge(self, tag: int) -> None:
-        """Say that all messages up to this one are done with. The server does not answer."""
+        """Acknowledge all messages up to this one. The server sends no response."""
         self._send("basic_ack", tag, multiple=True)
 
     def _send(self, request: str, *arguments: object, **named: object) -> None:
         with os_errors(AMQPError):
             getattr(self._channel, request)(*arguments, **named)
-        self._loop.call_later(0, lambda: None)  # so that the turn writes, and does not wait
+        self._loop.call_later(0, lambda: None)  # Make the next poll write without blocking.
         _turn(self._loop)
 
-    def _tell(self, news: object) -> None:
-        self._news.append(news)
+    def _tell(self, event: object) -> None:
+        self._news.append(event)
 
     def _end(self, _: object, reason: BaseException) -> None:
         self._tell(_os_error(reason))
@@ -104,7 +105,7 @@ class Channel:
         if timer:
             self._loop.remove_timeout(timer)
         if isinstance(self._news[0], OSError):
-            raise self._news[0]  # it stays, because a late answer must not be taken for that of the next request
+            raise self._news[0]  # The error stays queued, so that the next request cannot read a late response.
         return self._news.popleft()
 
 
@@ -114,7 +115,7 @@ def _turn(loop: Any) -> None:
 
 
 def _os_error(error: Any) -> OSError:
-    """pika wraps the reason why a connection was not made: for all attempts, for one of them, and for its phase."""
+    """Convert a pika error to OSError. pika nests connection errors: all attempts, one attempt, and its phase."""
     if isinstance(error, ChannelClosedByBroker):
         closed = Closed(f"{error.reply_code} {error.reply_text}")
         closed.code = error.reply_code

@@ -1,4 +1,4 @@
-"""Carries out operations on a server of RabbitMQ."""
+"""Executes operations on a RabbitMQ node."""
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
@@ -12,9 +12,10 @@ QUEUE = "splitbrain"
 
 
 class Client:
-    """A connection to a node. What it takes out of the queue is taken when it says so, and put back if it never does.
+    """A connection to one node.
 
-    So a dequeue that got nothing has certainly taken nothing.
+    The server removes a message only when the client acknowledges it, and requeues it otherwise. A dequeue that fails
+    before the acknowledgement therefore has no effect.
     """
 
     def __init__(self, site: Site) -> None:
@@ -43,13 +44,13 @@ class Client:
             case _:
                 raise Refused(f"RabbitMQ is not asked to {op.f}")
 
-    def _take(self, most: int | None) -> tuple[int, ...]:
-        """Take so many elements at most, or all (None)."""
+    def _take(self, limit: int | None) -> tuple[int, ...]:
+        """Dequeue up to `limit` elements, or all of them if it is None."""
         taken: list[int] = []
         try:
-            opened = self._open()
-            while most is None or len(taken) < most:
-                message = opened.get(self._queue)
+            channel = self._open()
+            while limit is None or len(taken) < limit:
+                message = channel.get(self._queue)
                 if message is None:
                     break
                 tag, body = message
@@ -59,17 +60,17 @@ class Client:
             raise Refused(f"nothing taken: {error}") from None
         if taken:
             try:
-                opened.acknowledge(tag)
+                channel.acknowledge(tag)
             except OSError:
-                self.close()  # the elements will be handed out once more
+                self.close()  # The elements will be redelivered.
         return tuple(taken)
 
     def _open(self) -> Channel:
-        """The channel, made anew after it was closed."""
+        """Return the channel, reconnecting if it was closed."""
         if self._channel is None:
-            opened = Channel(self._site, strict=is_strict(self._site))
+            channel = Channel(self._site, strict=is_strict(self._site))
             if self._confirms:
-                with closed_on_error(opened):
-                    opened.confirm()
-            self._channel = opened
+                with closed_on_error(channel):
+                    channel.confirm()
+            self._channel = channel
         return self._channel

@@ -1,4 +1,4 @@
-"""Starts the servers of RabbitMQ, and reads their state."""
+"""Starts RabbitMQ nodes and reads their state."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
@@ -10,16 +10,16 @@ from .channel import BEAT, Channel, Closed
 from .connection import PORT, QUEUE, Client
 
 ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limit": (1 << 31) - 1}
-"""Of the queue. RabbitMQ 4 drops a message that was handed out more than 20 times unless it is told another limit."""
+"""The queue's arguments. By default, RabbitMQ 4 drops a message that was delivered more than 20 times."""
 MISSING = 404
 
 
 class RabbitMQ(Database):
-    """Nodes of one cluster."""
+    """The adapter for a RabbitMQ cluster."""
 
     ports = (PORT,)
     programs = {
-        "rabbitmq": Program(  # the program on the PATH of Debian changes the user, and cannot be started twice
+        "rabbitmq": Program(  # Debian's wrapper on the PATH switches users, and cannot run twice.
             install="install RabbitMQ (Debian: rabbitmq-server)",
             places=("/usr/lib/rabbitmq/bin/rabbitmq-server", "rabbitmq-server"),
             version=(),
@@ -45,16 +45,16 @@ class RabbitMQ(Database):
         cookie.chmod(0o400)
 
     def environment(self, site: Site) -> Mapping[str, str]:
-        place = site.directory
+        directory = site.directory
         return {
-            "HOME": str(place),
+            "HOME": str(directory),
             "RABBITMQ_USE_LONGNAME": "true",
             "RABBITMQ_NODENAME": f"rabbit@{site.address}",
-            "RABBITMQ_MNESIA_BASE": str(place / "mnesia"),
-            "RABBITMQ_LOG_BASE": str(place / "log"),
-            "RABBITMQ_CONFIG_FILE": str(place / "rabbitmq.conf"),
-            "RABBITMQ_FEATURE_FLAGS_FILE": str(place / "feature_flags"),
-            "RABBITMQ_ENABLED_PLUGINS_FILE": str(place / "plugins"),
+            "RABBITMQ_MNESIA_BASE": str(directory / "mnesia"),
+            "RABBITMQ_LOG_BASE": str(directory / "log"),
+            "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
+            "RABBITMQ_FEATURE_FLAGS_FILE": str(directory / "feature_flags"),
+            "RABBITMQ_ENABLED_PLUGINS_FILE": str(directory / "plugins"),
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 1:1 +sbwt none -kernel net_ticktime 8",
             "ERL_CRASH_DUMP": "/dev/null",
         }
@@ -63,7 +63,7 @@ class RabbitMQ(Database):
         return [[site.binary("rabbitmq")]]
 
     def ready(self, site: Site) -> bool:
-        """Whether the node answers, and so does the queue if it is there."""
+        """Return whether the node responds, and so does the queue if it exists."""
         try:
             with closing(Channel(site)) as channel:
                 channel.ask("queue_declare", QUEUE, passive=True)

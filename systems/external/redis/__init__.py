@@ -1,6 +1,6 @@
 """Redis with Sentinel: a primary that replicates asynchronously, and sentinels that replace it when it seems down.
 
-A server is a redis-server and a sentinel. A client asks its server's sentinel who the primary is, and asks that one.
+Each server runs a redis-server and a sentinel. A client finds the primary through its server's sentinel.
 """
 
 from dataclasses import replace
@@ -16,9 +16,10 @@ unwatched = external(
     "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
     Redis(),
     note="a failover loses unreplicated writes; neither WAIT nor min-replicas makes Redis linearizable",
-    tolerance=replace(MINORITY, zeros=False),  # With zeros in its log, it asks for `redis-check-aof --fix`, and ends.
+    # With zeros in its log, Redis exits and asks for `redis-check-aof --fix`.
+    tolerance=replace(MINORITY, zeros=False),
     workloads=("register", "set"),
     options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER},
 )
-"""The system without the workload `watch`, which a running cluster must not get."""
+"""The system without the `watch` workload, which must not run on an existing cluster."""
 system = with_watches(unwatched, WatchedRedis())

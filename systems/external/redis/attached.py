@@ -1,4 +1,4 @@
-"""The client for Redis or Valkey servers that already run, with or without sentinels."""
+"""The client for existing Redis or Valkey servers, with or without sentinels."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -42,13 +42,13 @@ class RedisClient(ClusterClient):
     image_ports = "--port REDIS_SENTINEL_PORT_NUMBER VALKEY_SENTINEL_PORT_NUMBER REDIS_PORT_NUMBER VALKEY_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with _opened(site) as (opened, _):
+        with _opened(site) as (driver, _):
             while True:
-                info = opened.info()
+                info = driver.info()
                 if _mode(info) == "cluster":
                     raise ConnectionRefusedError("it is in cluster mode, so use the client redis_cluster")
                 if _mode(info) == SENTINEL:
-                    down = "down" in _watched(site, opened)["flags"]
+                    down = "down" in _watched(site, driver)["flags"]
                     yield Status(SENTINEL, trouble="reported the primary as down" if down else "")
                 elif info["role"] == "master":
                     yield Status(LEADER)
@@ -63,15 +63,15 @@ class RedisClient(ClusterClient):
         return all(status.role == SENTINEL for status in statuses.values())
 
     def announced(self, site: Site) -> Sequence[str]:
-        with _opened(site) as (opened, _):
-            if _mode(opened.info()) != SENTINEL:
+        with _opened(site) as (driver, _):
+            if _mode(driver.info()) != SENTINEL:
                 return ()
-            primary = _watched(site, opened)
-            return [f"{each['ip']}:{each['port']}" for each in (primary, *opened.sentinel_slaves(primary["name"]))]
+            primary = _watched(site, driver)
+            return [f"{each['ip']}:{each['port']}" for each in (primary, *driver.sentinel_slaves(primary["name"]))]
 
     def kill_risk(self, site: Site) -> Risk | None:
-        with _opened(site) as (opened, _):
-            return kill_risk(opened)
+        with _opened(site) as (driver, _):
+            return kill_risk(driver)
 
     def set_up(self, site: Site) -> None:
         _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission
@@ -89,25 +89,25 @@ class RedisClient(ClusterClient):
 
 
 def _for_operations(site: Site) -> Link:
-    """A link to the primary. With `driver=defaults`, and if this server is a sentinel, redis-py follows the primary."""
+    """Connect to the primary. With `driver=defaults` and a sentinel as `site`, redis-py follows failovers."""
     if not is_strict(site):
-        with suppress(OSError), _opened(site) as (opened, login):
-            if _mode(opened.info()) == SENTINEL:
-                return following([site, *site.others], _watched(site, opened)["name"], login, **_data_login(site))
+        with suppress(OSError), _opened(site) as (driver, login):
+            if _mode(driver.info()) == SENTINEL:
+                return following([site, *site.others], _watched(site, driver)["name"], login, **_data_login(site))
     return link(_primary(site), strict=is_strict(site), **_data_login(site))
 
 
 def _primary(site: Site) -> Site:
-    """The primary, found through a sentinel or by asking the servers in turn."""
+    """Find the primary through a sentinel, or by querying each server."""
     watched = None
-    with suppress(OSError), _opened(site) as (opened, _):
-        if _mode(opened.info()) == SENTINEL:
-            watched = _watched(site, opened)
+    with suppress(OSError), _opened(site) as (driver, _):
+        if _mode(driver.info()) == SENTINEL:
+            watched = _watched(site, driver)
     return _announced(site, watched) if watched else writable(site, lambda each: _field(each, "role") == "master")
 
 
 def _announced(site: Site, primary: Mapping[str, Any]) -> Site:
-    """The server that a sentinel names. In a container network it has another address than here, but the same id."""
+    """Find the server that a sentinel reports. Its address differs in a container network, so also try its run id."""
     host, port = primary["ip"], primary["port"]
     for each in site.others:
         if each.name == host or (each.address, each.port) == (host, port):
@@ -120,21 +120,21 @@ def _announced(site: Site, primary: Mapping[str, Any]) -> Site:
 
 @contextmanager
 def _opened(site: Site) -> Iterator[tuple[Link, dict[str, Any]]]:
-    """A link, and the login that the server took. A sentinel may have the servers' password, its own, or none."""
+    """Yield a driver and the credentials that worked. A sentinel may have the servers' password, another, or none."""
     login = _login(site)
     try:
-        opened = link(site, **login)
+        driver = link(site, **login)
     except ConnectionAbortedError as refusal:
-        own = site.settings.get("sentinel_password")
-        login, opened = _sentinel(site, [{"password": own}, {}] if own else [{}], refusal)
-    with closing(opened), os_errors(RedisError):
-        yield opened, login
+        sentinel_password = site.settings.get("sentinel_password")
+        login, driver = _sentinel(site, [{"password": sentinel_password}, {}] if sentinel_password else [{}], refusal)
+    with closing(driver), os_errors(RedisError):
+        yield driver, login
 
 
 def _sentinel(site: Site, logins: Sequence[dict[str, Any]], refusal: OSError) -> tuple[dict[str, Any], Link]:
     for login in logins:
-        with suppress(OSError, RedisError), closing(link(site, **login)) as opened:
-            if _mode(opened.info()) == SENTINEL:
+        with suppress(OSError, RedisError), closing(link(site, **login)) as driver:
+            if _mode(driver.info()) == SENTINEL:
                 return login, link(site, **login)
     raise refusal
 
@@ -149,12 +149,12 @@ def _data_login(site: Site) -> dict[str, Any]:
 
 
 def _delete(site: Site, names: Sequence[str]) -> None:
-    with closing(link(site, **_data_login(site))) as opened, os_errors(RedisError):
-        opened.delete(*(key_of(site, name) for name in names))
+    with closing(link(site, **_data_login(site))) as driver, os_errors(RedisError):
+        driver.delete(*(key_of(site, name) for name in names))
 
 
 def _watched(site: Site, sentinel: Link) -> Mapping[str, Any]:
-    """The sentinel's record of the primary."""
+    """Return the sentinel's record of the primary."""
     primaries: dict[str, Mapping[str, Any]] = sentinel.sentinel_masters()
     name = site.settings.get("master", next(iter(primaries)) if len(primaries) == 1 else "")
     if name not in primaries:
@@ -163,8 +163,8 @@ def _watched(site: Site, sentinel: Link) -> Mapping[str, Any]:
 
 
 def _field(site: Site, name: str) -> object:
-    with _opened(site) as (opened, _):
-        return opened.info().get(name)
+    with _opened(site) as (driver, _):
+        return driver.info().get(name)
 
 
 def _mode(info: Mapping[str, str]) -> str | None:

@@ -1,4 +1,4 @@
-"""Carries out operations on a server of Redis."""
+"""Executes operations on a Redis server."""
 
 import json
 from collections.abc import Callable
@@ -16,7 +16,7 @@ from .link import Link, following, link
 
 PORT, SENTINEL = 6379, 26379
 NAME = "splitbrain"
-"""How the sentinels name the primary that they watch."""
+"""The name under which the sentinels monitor the primary."""
 ELEMENTS = "elements"
 """The key of the set."""
 COMPARE_AND_SET = """
@@ -28,12 +28,12 @@ return 1
 
 
 class Client:
-    """A connection to the primary that the server's sentinel names, until something goes wrong with it.
+    """A connection to the primary that the server's sentinel reports. After an error, it looks up the primary again.
 
-    With `driver=defaults` it is the client that redis-py has for sentinels, or that for a single server.
+    With `driver=defaults`, it uses redis-py's Sentinel client, or its plain client for a single server.
 
-    `find` is another way to a link to the primary. `replicas` is how many replicas must acknowledge a write with
-    `guarantee=wait`, by default enough for a majority.
+    `find` replaces the function that connects to the primary. `replicas` is the number of replicas that must
+    acknowledge a write with `guarantee=wait`; by default, enough for a majority.
     """
 
     def __init__(self, site: Site, find: Callable[[Site], Link] | None = None, replicas: int = 0) -> None:
@@ -59,8 +59,8 @@ class Client:
             case "read", _ if op.key is None:
                 return tuple(sorted(map(int, self._ask("smembers", key))))
             case "read", _:
-                found: Value = json.loads(self._ask("get", key) or "null")
-                return found
+                stored: Value = json.loads(self._ask("get", key) or "null")
+                return stored
             case "write", value:
                 self._change("set", key, json.dumps(value))
                 return None
@@ -73,8 +73,8 @@ class Client:
         raise Refused(f"Redis is not asked for {op.f}")
 
     def _change(self, command: str, *arguments: object) -> Any:
-        """A command that writes, which replicas must acknowledge if that was chosen."""
-        answer = self._ask(command, *arguments)
+        """Run a write command. With `guarantee=wait`, also wait for the replicas to acknowledge it."""
+        response = self._ask(command, *arguments)
         if self._replicas:
             try:
                 acknowledged = self._link.wait(self._replicas, int(self._site.timeout * 500))
@@ -82,12 +82,13 @@ class Client:
                 raise Unknown(words(error)) from None
             if acknowledged < self._replicas:
                 raise Unknown(f"{acknowledged} of {self._replicas} replicas acknowledged the write")
-        return answer
+        return response
 
     def _ask(self, command: str, *arguments: object, **named: object) -> Any:
-        """Ask the primary. It has not done what it answers with an error; then another primary is looked for.
+        """Run a command on the primary. An error response means that it had no effect, and the primary may have
+        changed.
 
-        If the driver has repeated the command, the error is only that of the last attempt.
+        If the driver retried the command, the error covers only the last attempt, so the outcome is unknown.
         """
         if self._deposed:
             try:
@@ -98,7 +99,8 @@ class Client:
         pool.commands_sent = 0
         try:
             return getattr(self._link, command)(*arguments, **named)
-        except (ResponseError, BusyLoadingError) as error:  # redis-py counts the second among broken connections
+        # redis-py classifies BusyLoadingError as a connection error.
+        except (ResponseError, BusyLoadingError) as error:
             if not self.reconnects:
                 self._link.close()
                 self._deposed = True
@@ -110,14 +112,14 @@ class Client:
 
 
 def key_of(site: Site, name: str) -> str:
-    """The key under which the run stores a register or the set."""
+    """Return the Redis key of a register or of the set."""
     return f"{site.prefix}:{name}" if site.prefix else name
 
 
 def ask_once(site: Site, port: int, command: str, *arguments: object) -> Any:
-    """The answer of redis-py's method of this name, on a connection of its own. Raises OSError."""
-    with closing(link(site, port)) as opened, os_errors(RedisError):
-        return getattr(opened, command)(*arguments)
+    """Call the redis-py method named `command` on a new connection. Raise OSError on failure."""
+    with closing(link(site, port)) as driver, os_errors(RedisError):
+        return getattr(driver, command)(*arguments)
 
 
 def majority(site: Site) -> int:

@@ -12,47 +12,48 @@ from ...database import Site, closed_on_error
 from ..drivers import os_errors, server_at
 
 Link: TypeAlias = Any
-"""A `redis.Redis`. Its own types say of each answer that it may have to be awaited."""
+"""A `redis.Redis`. Its own annotations are unusable here, because they declare every result as possibly awaitable."""
 
 
 def link(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Link:
-    """One connection, made at once: so a server that is down refuses, and WAIT follows its write. Raises OSError.
+    """Return a driver with a single open connection. Raise OSError on failure.
 
-    Unless it is `strict`, redis-py sends a command up to ten more times after a timeout or a broken connection.
+    Connecting eagerly detects a server that is down, and a single connection makes WAIT apply to the preceding write.
+    Unless `strict`, redis-py retries a command up to ten times after a timeout or a broken connection.
     """
     timeouts = {"socket_timeout": site.timeout, "socket_connect_timeout": site.timeout}
-    given: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, "driver_info": None, **timeouts} if strict else {}
-    driver = _through(site, Redis(site.address, port or site.port, decode_responses=True, **given, **login))
+    options: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, "driver_info": None, **timeouts} if strict else {}
+    driver = _through(site, Redis(site.address, port or site.port, decode_responses=True, **options, **login))
     with closed_on_error(driver), os_errors(RedisError):
         driver.connection = driver.connection_pool.get_connection()
     return driver
 
 
 def following(sentinels: list[Site], name: str, sentinel_login: dict[str, Any], **login: Any) -> Link:
-    """redis-py's client for the primary of this name, with its defaults. It asks the sentinels when it connects."""
+    """Return redis-py's default Sentinel client for the primary `name`. It queries the sentinels when it connects."""
     site = sentinels[0]
-    asked: Any = Sentinel([(each.address, each.port) for each in sentinels], sentinel_kwargs=sentinel_login)
-    for each in asked.sentinels:
+    manager: Any = Sentinel([(each.address, each.port) for each in sentinels], sentinel_kwargs=sentinel_login)
+    for each in manager.sentinels:
         _through(site, each)
-    return _through(site, asked.master_for(name, decode_responses=True, **login))
+    return _through(site, manager.master_for(name, decode_responses=True, **login))
 
 
 def _through(site: Site, driver: Link) -> Link:
-    """The driver, with its sockets from the site, which knows the user's TLS and the way to remote hosts.
+    """Make the driver connect through the site, which handles TLS and the route to remote hosts.
 
-    Its pool counts `commands_sent`, which shows whether the driver has repeated one.
+    The driver's pool also gets a `commands_sent` counter, which reveals retries.
     """
 
     def connect(self: Any) -> socket:
-        end = replace(server_at(site, self.host, self.port), timeout=self.socket_connect_timeout).connect()
-        end.settimeout(self.socket_timeout)
-        return end
+        sock = replace(server_at(site, self.host, self.port), timeout=self.socket_connect_timeout).connect()
+        sock.settimeout(self.socket_timeout)
+        return sock
 
     def send_command(self: Any, *words: object, **named: object) -> None:
         pool.commands_sent += 1
-        usual.send_command(self, *words, **named)
+        base_class.send_command(self, *words, **named)
 
     pool = driver.connection_pool
-    usual, pool.commands_sent = pool.connection_class, 0
-    pool.connection_class = type("Connection", (usual,), {"_connect": connect, "send_command": send_command})
+    base_class, pool.commands_sent = pool.connection_class, 0
+    pool.connection_class = type("Connection", (base_class,), {"_connect": connect, "send_command": send_command})
     return driver

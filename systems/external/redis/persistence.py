@@ -1,4 +1,4 @@
-"""Asks a Redis server whether its keys and its settings would outlive a kill."""
+"""Checks whether a Redis server's keys and settings would survive a kill."""
 
 from contextlib import suppress
 from typing import Final
@@ -14,11 +14,11 @@ AT_RUN_TIME: Final = (
     ("acl|setuser", "acl|save", "users"),
     ("config|set", "config|rewrite", "settings"),
 )
-"""Commands whose effect a restart loses, each with the command that saves it, and with what it changes."""
+"""Commands whose effect a restart loses, as (command, command that persists it, description of the change)."""
 
 
 def kill_risk(server: Link) -> Risk | None:
-    """What a kill would lose, if the server shows it. Replicas lose keys too, when their primary is back."""
+    """Return the risk of a kill, or None if none shows. Replicas lose the keys too, once their primary restarts."""
     info = server.info("all")
     if "aof_enabled" not in info:  # a sentinel
         return None
@@ -35,7 +35,7 @@ def kill_risk(server: Link) -> Risk | None:
         counts = info.get(f"cmdstat_{command}", {})
         return bool(counts.get("calls", 0) > counts.get("failed_calls", 0))
 
-    for command, saving, what in AT_RUN_TIME:
-        if was_run(command) and not was_run(saving):
-            return Risk(f"got {what} at run time by {command.replace('|', ' ').upper()}, which a kill may undo")
+    for command, save_command, change in AT_RUN_TIME:
+        if was_run(command) and not was_run(save_command):
+            return Risk(f"got {change} at run time by {command.replace('|', ' ').upper()}, which a kill may undo")
     return None

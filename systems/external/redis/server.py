@@ -1,4 +1,4 @@
-"""Starts the servers of Redis, and reads their state."""
+"""Starts Redis servers and reads their state."""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -15,7 +15,7 @@ from .connection import ELEMENTS, NAME, PORT, SENTINEL, Client, majority
 from .link import Link, link
 
 LAST = "last"
-"""A key that is written when everything has been asked, to know that replicas have caught up."""
+"""A key that is written after the workload, to confirm that the replicas have caught up."""
 SERVER_FILE = """
 bind {address}
 port {port}
@@ -44,7 +44,7 @@ sentinel parallel-syncs {name} 1
 
 
 class Redis(Database):
-    """Servers of Redis, of which the first begins as the primary."""
+    """The adapter for Redis with Sentinel. The first server is the initial primary."""
 
     ports = (PORT, SENTINEL)
     unknown = (RedisError,)
@@ -91,7 +91,7 @@ class Redis(Database):
         return [[program, f"{directory}/redis.conf"], [program, f"{directory}/sentinel.conf", "--sentinel"]]
 
     def ready(self, site: Site) -> bool:
-        """Whether its sentinel knows a primary that is up, and the server follows that, or is it, followed by all."""
+        """Return whether the sentinel sees a live primary, and this server follows it or is it with all replicas."""
         state = _look(site, SENTINEL, "sentinel_master", NAME)
         if state.get("flags") != "master":
             return False
@@ -112,41 +112,43 @@ class Redis(Database):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Replicas that have acknowledged the last write must hold what the primary holds."""
+        """Compare the replicas with the primary, once they have acknowledged a final write."""
         primary = next((site for site in sites if self.role(site) == "leader"), None)
         if primary is None:
             raise ConnectionError("no server is the primary")
-        with closing(link(primary, PORT)) as opened:
-            opened.set(LAST, "0")
-            if opened.wait(len(sites) - 1, int(primary.timeout * 900)) != len(sites) - 1:
+        with closing(link(primary, PORT)) as driver:
+            driver.set(LAST, "0")
+            if driver.wait(len(sites) - 1, int(primary.timeout * 900)) != len(sites) - 1:
                 raise ConnectionError(f"not all replicas have acknowledged the last write of {primary.name}")
         expected = _everything(primary)
         for site in sites:
-            found = _everything(site)
-            for key in sorted(expected.keys() | found.keys()):
-                if found.get(key) != expected.get(key):
-                    return f"{site.name} has {found.get(key)} for {key}, the primary {primary.name} {expected.get(key)}"
+            actual = _everything(site)
+            for key in sorted(expected.keys() | actual.keys()):
+                if actual.get(key) != expected.get(key):
+                    return (
+                        f"{site.name} has {actual.get(key)} for {key}, the primary {primary.name} {expected.get(key)}"
+                    )
         return ""
 
 
 def _look(site: Site, port: int, command: str, *arguments: object) -> Any:
-    """The answer of redis-py's method of this name. Raises OSError."""
+    """Call the redis-py method named `command` on a cached connection. Raise OSError on failure."""
 
-    def ask(opened: Link) -> Any:
+    def ask(driver: Link) -> Any:
         with os_errors(RedisError):
-            return getattr(opened, command)(*arguments)
+            return getattr(driver, command)(*arguments)
 
     return ask_kept(site, port, lambda: link(site, port), ask)
 
 
 def _everything(site: Site) -> Mapping[str, str]:
-    """All that a server holds: registers by key, and each element of the set."""
-    with closing(link(site, PORT)) as opened:
-        elements = opened.smembers(ELEMENTS)
-        registers = {key: str(opened.get(key)) for key in site.keys}
+    """Return a server's data, with one entry per register and per set element."""
+    with closing(link(site, PORT)) as driver:
+        elements = driver.smembers(ELEMENTS)
+        registers = {key: str(driver.get(key)) for key in site.keys}
     return {**registers, **{f"element {each}": "it" for each in elements}}
 
 
 def _id(site: Site) -> str:
-    """Sentinels are known by forty hexadecimal digits."""
+    """Return a sentinel id, which must have 40 hexadecimal digits."""
     return hashlib.sha1(site.name.encode()).hexdigest()

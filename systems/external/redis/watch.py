@@ -1,4 +1,4 @@
-"""A stream of Redis or Valkey, followed at the primary with XREAD."""
+"""Follows a Redis or Valkey stream on the primary, with XREAD."""
 
 import json
 from collections.abc import Iterator
@@ -12,12 +12,12 @@ from .server import Redis
 
 STREAM, FIRST = "changes", "first"
 PER_MILLISECOND = 1000
-"""A revision is an entry's id as one number: its milliseconds times this, plus its sequence number."""
+"""An entry id is encoded as the revision `milliseconds * PER_MILLISECOND + sequence number`."""
 TRIM = """
 if tonumber(redis.call('GET', KEYS[2]) or 0) < tonumber(ARGV[2]) then redis.call('SET', KEYS[2], ARGV[2]) end
 return redis.call('XTRIM', KEYS[1], 'MINID', ARGV[1])
 """
-"""XREAD skips trimmed entries silently, so the first revision that is left is stored beside the stream."""
+"""XREAD skips trimmed entries silently, so this script stores the first remaining revision in a separate key."""
 
 
 class WatchedRedis(Redis):

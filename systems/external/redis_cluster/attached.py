@@ -1,4 +1,4 @@
-"""The client for a Redis Cluster or Valkey Cluster that already runs."""
+"""The client for an existing Redis Cluster or Valkey Cluster."""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -29,19 +29,19 @@ class RedisClusterClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         """Each shard has a primary, so no server is the leader."""
-        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
+        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
             while True:
-                works = opened.cluster("info")["cluster_state"] == "ok"
-                role = "primary" if opened.info("replication")["role"] == "master" else "replica"
-                yield Status(role, trouble="" if works else "reported the cluster as down")
+                is_up = driver.cluster("info")["cluster_state"] == "ok"
+                role = "primary" if driver.info("replication")["role"] == "master" else "replica"
+                yield Status(role, trouble="" if is_up else "reported the cluster as down")
 
     def announced(self, site: Site) -> Sequence[str]:
-        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
-            return [address for address in opened.cluster("nodes") if not address.startswith(":")]
+        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
+            return [address for address in driver.cluster("nodes") if not address.startswith(":")]
 
     def kill_risk(self, site: Site) -> Risk | None:
-        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
-            return kill_risk(opened)
+        with closing(link(site, **login(site))) as driver, os_errors(RedisError):
+            return kill_risk(driver)
 
     def set_up(self, site: Site) -> None:
         self.remove(site)  # the keys are new, so this only checks the permission

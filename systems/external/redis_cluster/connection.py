@@ -1,4 +1,4 @@
-"""Carries out operations on a Redis Cluster, through the client of redis-py that routes each key to its shard."""
+"""Executes operations on a Redis Cluster. redis-py's cluster client routes each key to its shard."""
 
 import json
 from collections.abc import Callable
@@ -21,11 +21,11 @@ from ..redis.connection import COMPARE_AND_SET, ELEMENTS, key_of
 
 ERRORS: Final = (RedisError, RedisClusterException)
 COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
-"""The commands of operations. The driver sends others to log in, and to learn where the keys are."""
+"""The commands that operations use. The driver sends others to log in and to discover the slot map."""
 
 
 class Client:
-    """A driver for the whole cluster. It follows redirections, and with `driver=defaults` it also repeats commands."""
+    """A client for the whole cluster. It follows redirections, and with `driver=defaults` it also retries commands."""
 
     reconnects = True
 
@@ -34,10 +34,10 @@ class Client:
         self._asked: list[tuple[str, int]] = []
         timeouts = {"socket_timeout": site.timeout / 2, "socket_connect_timeout": site.timeout / 8}
         strict = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if is_strict(site) else {}
-        given: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
+        options: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
         nodes = [ClusterNode(each.address, each.port) for each in site.servers()]  # type: ignore[no-untyped-call]
         with os_errors(*ERRORS):
-            self._link: Any = RedisCluster(startup_nodes=nodes, decode_responses=True, **given)
+            self._link: Any = RedisCluster(startup_nodes=nodes, decode_responses=True, **options)
 
     @property
     def answered_by(self) -> object:
@@ -65,8 +65,8 @@ class Client:
             case "read", _ if op.key is None:
                 return tuple(sorted(map(int, self._link.smembers(key))))
             case "read", _:
-                found: Value = json.loads(self._link.get(key) or "null")
-                return found
+                stored: Value = json.loads(self._link.get(key) or "null")
+                return stored
             case "write", value:
                 self._link.set(key, json.dumps(value))
                 return None
@@ -85,14 +85,14 @@ def login(site: Site) -> dict[str, Any]:
 
 
 def _connections(site: Site, note: Callable[[tuple[str, int]], None]) -> type[Connection]:
-    """Connections that get their sockets from the site, and note each server to which an operation is sent."""
+    """Return a connection class that connects through the site, and calls `note` with each operation's destination."""
 
     class Noting(Connection):
         def _connect(self) -> socket:
             timeout = self.socket_connect_timeout or site.timeout
-            end = replace(server_at(site, self.host, self.port), timeout=timeout).connect()
-            end.settimeout(self.socket_timeout)
-            return end
+            sock = replace(server_at(site, self.host, self.port), timeout=timeout).connect()
+            sock.settimeout(self.socket_timeout)
+            return sock
 
         def send_command(self, *args: Any, **kwargs: Any) -> None:
             if args[0] in COMMANDS:

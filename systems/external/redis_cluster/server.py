@@ -34,7 +34,7 @@ cluster-allow-replica-migration no
 
 
 class RedisCluster(Database):
-    """The first three servers begin as primaries, and the others are dealt to them as replicas."""
+    """The first three servers start as primaries. The others become their replicas, in round-robin order."""
 
     ports = (PORT, BUS)
     failover = 8 * SECOND
@@ -42,14 +42,14 @@ class RedisCluster(Database):
     programs = Redis.programs
 
     def prepare(self, site: Site) -> None:
-        """Write the table of nodes that a server keeps between restarts, so that the cluster exists from the start."""
+        """Write the configuration, including `nodes.conf`, so that the cluster is formed from the start."""
         servers = site.servers()
         shards = min(SHARDS, len(servers))
         lines = []
-        for place, each in enumerate(servers):
-            shard = place % shards
+        for index, each in enumerate(servers):
+            shard = index % shards
             slots = f"{SLOTS * shard // shards}-{SLOTS * (shard + 1) // shards - 1}"
-            role, owns = ("master -", f" {slots}") if place < shards else (f"slave {_id(servers[shard])}", "")
+            role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_id(servers[shard])}", "")
             myself = "myself," * (each.name == site.name)
             lines.append(f"{_id(each)} {each.endpoint}@{BUS} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
         (site.directory / "nodes.conf").write_text("".join(lines) + f"vars currentEpoch {shards} lastVoteEpoch 0\n")
@@ -60,19 +60,19 @@ class RedisCluster(Database):
         return [[site.binary("redis-server"), f"{site.directory}/redis.conf"]]
 
     def ready(self, site: Site) -> bool:
-        """Whether it sees a working cluster, and as a replica follows its primary."""
-        with closing(link(site)) as opened:
-            follows = opened.info("replication").get("master_link_status", "up")
-            return bool(follows == "up" and opened.cluster("info")["cluster_state"] == "ok")
+        """Return whether the server sees a healthy cluster and, if it is a replica, is connected to its primary."""
+        with closing(link(site)) as driver:
+            link_status = driver.info("replication").get("master_link_status", "up")
+            return bool(link_status == "up" and driver.cluster("info")["cluster_state"] == "ok")
 
     def role(self, site: Site) -> str:
-        with closing(link(site)) as opened:
-            return "leader" if opened.role()[0] == "master" else "replica"
+        with closing(link(site)) as driver:
+            return "leader" if driver.role()[0] == "master" else "replica"
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
 
 
 def _id(site: Site) -> str:
-    """Nodes are known by forty hexadecimal digits."""
+    """Return a node id, which must have 40 hexadecimal digits."""
     return hashlib.sha1(site.name.encode()).hexdigest()

@@ -1,4 +1,4 @@
-"""Object stores with the API of S3, and their conditional writes. The local servers are those of SeaweedFS."""
+"""S3-compatible object stores and their conditional writes. The bundled servers are SeaweedFS."""
 
 from dataclasses import replace
 

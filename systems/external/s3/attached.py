@@ -1,4 +1,4 @@
-"""The client for an S3 endpoint that already runs, as in s3://KEY@host:9000/bucket."""
+"""The client for an existing S3 endpoint, as in s3://KEY@host:9000/bucket."""
 
 from dataclasses import replace
 from typing import Final
@@ -41,7 +41,7 @@ class S3Client(ClusterClient):
         with opened(site) as client:
             for page in client.get_paginator("list_objects_v2").paginate(Bucket=bucket(site), Prefix=f"{site.prefix}/"):
                 for each in page.get("Contents", ()):
-                    if each["Key"].startswith(f"{site.prefix}/"):  # the store is under test, and so is its listing
+                    if each["Key"].startswith(f"{site.prefix}/"):  # Do not trust the listing of the store under test.
                         client.delete_object(Bucket=bucket(site), Key=each["Key"])
 
 

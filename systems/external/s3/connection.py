@@ -1,4 +1,4 @@
-"""Carries out operations on an S3 endpoint. A register is an object, and so is each element of the set."""
+"""Executes operations on an S3 endpoint. Each register and each set element is an object."""
 
 import hashlib
 import json
@@ -23,7 +23,7 @@ ELEMENTS: Final = "elements/"
 MISSING: Final = "never-written"
 """The name of an object that does not exist."""
 UNMET: Final = ("PreconditionFailed", "NoSuchKey")
-"""The answers to a conditional write whose condition does not hold."""
+"""The error codes of a conditional write whose condition failed."""
 NOT_DONE: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
 
 
@@ -73,17 +73,17 @@ class Client:
         raise Refused(f"S3 is not asked for {op.f}")
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
-        """S3 compares tags and not values, so the value is read first.
+        """Read the object, and then write it with If-Match, because S3 compares ETags and not values.
 
-        If it is another one, the write is sent all the same, because the server must reject it. It has the tag that
-        most stores give to the expected value.
+        If the value differs from `old`, the write is still sent, to test that the server rejects it. Its condition is
+        then the MD5 hash of `old`, which most stores use as the ETag.
         """
         if old is None:
             return self._put(key, new, IfNoneMatch="*") is not False
         value, tag = self._get(key)
         if to_value(value) != old:
-            usual = hashlib.md5(_body(old), usedforsecurity=False).hexdigest()
-            return self._put(key, new, IfMatch=f'"{usual}"') is not False
+            md5_tag = hashlib.md5(_body(old), usedforsecurity=False).hexdigest()
+            return self._put(key, new, IfMatch=f'"{md5_tag}"') is not False
         if self._put(key, new, IfMatch=f'"{tag}"') is False:
             raise Refused("the object has changed since it was read")  # perhaps to the same value
         return True
@@ -97,23 +97,25 @@ class Client:
         return tuple(sorted(map(int, filter(None, names))))
 
     def _get(self, key: str) -> tuple[Any, str | None]:
-        """The value and its tag; None for both if there is no object."""
+        """Return the object's value and ETag, or (None, None) if it does not exist."""
         try:
-            answer = self._link.get_object(Bucket=self._bucket, Key=key)
-            body = answer["Body"].read()
+            response = self._link.get_object(Bucket=self._bucket, Key=key)
+            body = response["Body"].read()
         except (BotoCoreError, ClientError) as error:
             if code(error) == "NoSuchKey":
                 return None, None
             raise Refused(reason(error)) from None
         try:
-            return json.loads(body), _tag(answer)
+            return json.loads(body), _tag(response)
         except ValueError:
-            return body.decode(errors="replace"), _tag(answer)  # nobody wrote it, which the checker will say
+            return body.decode(errors="replace"), _tag(
+                response
+            )  # No client wrote this, and the checker will report it.
 
     def _put(self, key: str, value: object, **condition: str) -> Value:
-        """Write the object. Returns its tag, or False if the server says that the condition does not hold."""
-        answer = self._change(partial(self._link.put_object, Body=_body(value)), key, condition)
-        return False if answer is None else _tag(answer) or None
+        """Write the object. Return its ETag (None if the server sends none), or False if the condition failed."""
+        response = self._change(partial(self._link.put_object, Body=_body(value)), key, condition)
+        return False if response is None else _tag(response) or None
 
     def _delete(self, key: str, **condition: str) -> Value:
         if self._change(self._link.delete_object, key, condition) is None:
@@ -124,16 +126,16 @@ class Client:
 
     @cached_property
     def _deletes_missing_objects(self) -> bool:
-        """Whether a conditional delete of a missing object succeeds, as in Ceph. Ordinary buckets of AWS answer 404."""
+        """Whether a conditional delete of a missing object succeeds, as in Ceph. Ordinary AWS buckets return 404."""
         any_tag = hashlib.md5(usedforsecurity=False).hexdigest()
         try:
-            answer = self._change(self._link.delete_object, self._prefix + MISSING, {"IfMatch": f'"{any_tag}"'})
-        except Refused as error:  # It is asked after a delete, which may have happened.
+            response = self._change(self._link.delete_object, self._prefix + MISSING, {"IfMatch": f'"{any_tag}"'})
+        except Refused as error:  # This probe follows a delete that may have taken effect.
             raise Unknown(str(error)) from None
-        return answer is not None
+        return response is not None
 
     def _change(self, send: Callable[..., Answer], key: str, condition: Mapping[str, str]) -> Answer | None:
-        """The answer to the request; None if the condition does not hold."""
+        """Send a write or delete request. Return the response, or None if the condition failed."""
         try:
             return send(Bucket=self._bucket, Key=key, **condition)
         except (BotoCoreError, ClientError) as error:
@@ -142,12 +144,13 @@ class Client:
             if condition and code(error) in UNMET:
                 return None
             unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
-            certain = code(error) in NOT_DONE or (unsent and self._strict)  # else an earlier attempt may have arrived
+            # With retries, an earlier attempt may have arrived.
+            certain = code(error) in NOT_DONE or (unsent and self._strict)
             raise (Refused if certain else Unknown)(reason(error)) from None
 
 
-def _tag(answer: Answer) -> str:
-    return str(answer.get("ETag", "")).strip('"')
+def _tag(response: Answer) -> str:
+    return str(response.get("ETag", "")).strip('"')
 
 
 def _body(value: object) -> bytes:

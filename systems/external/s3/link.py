@@ -1,7 +1,7 @@
-"""Makes clients of botocore that know only the site.
+"""Creates botocore clients that are configured only by the site.
 
-Left alone, botocore looks for credentials, endpoints, proxies and plugins in the environment, in ~/.aws and at the
-metadata service of a cloud. A test must never get to another account or host that way.
+By default, botocore looks for credentials, endpoints, proxies and plugins in the environment, in ~/.aws and in the
+cloud metadata service. A test must never reach another account or host that way.
 """
 
 import os
@@ -22,14 +22,14 @@ from ...database import Site
 from ..drivers import EARLIER, is_strict, words
 
 Link: TypeAlias = Any
-"""A client for S3, whose methods botocore makes when it runs."""
+"""An S3 client. botocore generates its methods at run time."""
 PORT: Final = 8333
 LOCAL: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}
-"""The login and the bucket of the servers that the bench starts."""
+"""The credentials and bucket of the servers that Splitbrain starts."""
 
 
 def link(site: Site) -> Link:
-    """A client for this server. Without a user its requests are not signed."""
+    """Create a client for this server. Without a user, its requests are unsigned."""
     settings = site.settings or LOCAL
     mode = settings.get("tls", "off")
     strict = {"retries": {"total_max_attempts": 1}} if is_strict(site) else {}
@@ -61,8 +61,8 @@ def link(site: Site) -> Link:
 
 @contextmanager
 def opened(site: Site) -> Iterator[Link]:
-    """A client for one block. Raises OSError in place of the driver's errors."""
-    site.connect().close()  # its errors say more than the driver's
+    """Open a client for a `with` block, and convert the driver's errors to OSError."""
+    site.connect().close()  # A plain connection attempt gives clearer errors than the driver.
     try:
         with closing(link(site)) as client:
             yield client
@@ -75,7 +75,7 @@ def bucket(site: Site) -> str:
 
 
 def code(error: Exception) -> str:
-    """The code of the server's answer, such as NoSuchKey; "" if there is no answer."""
+    """Return the server's error code, such as NoSuchKey, or "" if there was no response."""
     return str(error.response.get("Error", {}).get("Code", "")) if isinstance(error, ClientError) else ""
 
 
@@ -89,12 +89,12 @@ def reason(error: Exception) -> str:
 
 @cache
 def _models() -> Loader:
-    """The descriptions of services that come with botocore, without those in the user's home."""
+    """Return a loader for botocore's built-in service models, which ignores the user's home directory."""
     return Loader([Loader.BUILTIN_DATA_PATH], include_default_search_paths=False)
 
 
 def _variables() -> dict[str, tuple[object, ...]]:
-    """All variables of botocore, each without its name in files and in the environment."""
+    """Return botocore's session variables with all configuration file and environment lookups disabled."""
     return {
         name: (None, None, os.devnull if name in ("config_file", "credentials_file") else default, convert)
         for name, (_, _, default, convert) in Session.SESSION_VARIABLES.items()

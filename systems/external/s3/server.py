@@ -1,4 +1,4 @@
-"""Starts the servers of SeaweedFS."""
+"""Starts SeaweedFS servers."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
@@ -17,16 +17,16 @@ FILER: Final = 8888
 
 
 class SeaweedFS(Database):
-    """A master, two volume servers that each have all data, and gateways.
+    """A master, two volume servers that each hold all data, and gateways.
 
-    A filer stores which objects there are. It runs in the first gateway, and with `filers=own` in each.
+    A filer stores the object metadata. It runs in the first gateway, or with `filers=own` in every gateway.
     """
 
     groups = MappingProxyType(
         {
             "master": Group(1, port=MASTER, clients=False),
             "volume": Group(2, port=VOLUME, clients=False),
-            "gateway": Group(port=PORT, one_by_one=True),  # a filer ends if it finds another one half started
+            "gateway": Group(port=PORT, one_by_one=True),  # A filer exits if it finds another one still starting.
         }
     )
     failover = 0
@@ -52,7 +52,7 @@ class SeaweedFS(Database):
         return [[site.binary("weed"), "-logtostderr=true", *arguments]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
-        """Gateways take their one login from these variables. The user's own login and ~/.seaweedfs stay unused."""
+        """Set the gateways' only credentials, and keep the user's credentials and ~/.seaweedfs unused."""
         login = {"AWS_ACCESS_KEY_ID": LOCAL["user"], "AWS_SECRET_ACCESS_KEY": LOCAL["password"]}
         return {**login, "AWS_EC2_METADATA_DISABLED": "true", "HOME": str(site.directory)}
 

@@ -1,1 +1,1 @@
-"""The part of the workload `watch` that all databases share. Each has its own part in its `watch.py`."""
+"""Shared code for the `watch` workload. Database-specific code is in each adapter's `watch.py`."""

@@ -1,4 +1,4 @@
-"""Carries out the workload `watch` (checkers/streams/watches.py) on any database with a change stream."""
+"""Executes the `watch` workload (checkers/streams/watches.py) on any database with a change stream."""
 
 import threading
 from collections.abc import Callable, Iterator
@@ -24,20 +24,20 @@ class Feed(Protocol):
     """A connection to a database with a change stream. Its methods raise as `Connection.invoke` does."""
 
     def change(self, key: str, value: Value) -> int | None:
-        """Write the value, or delete the key for None. Returns the revision; None if there was nothing to delete."""
+        """Write the value, or delete the key for None. Return the revision, or None if there was nothing to delete."""
 
     def compact(self, revision: int) -> None:
         """Discard the changes before this revision."""
 
     def changes(self, start: int) -> Iterator[Change | int]:
-        """The changes from this revision on, without end. If some were discarded: the first revision that is left."""
+        """Yield the changes from revision `start` on. If some were discarded, yield the first remaining revision."""
 
     def close(self) -> None:
-        """End the connection, also while another thread reads from it."""
+        """Close the connection, even while another thread reads from it."""
 
 
 def with_watches(system: System, adapter: Database) -> System:
-    """The system with the workload `watch`. A running cluster never gets it, because compaction discards data."""
+    """Add the `watch` workload to a system. Existing clusters never run it, because compaction discards data."""
     return replace(system, workloads=(*system.workloads, "watch"), adapters={"watch": adapter})
 
 
@@ -85,7 +85,7 @@ class Watcher:
 
 
 class _Stream:
-    """A thread that reads changes while the client does other things. `position` is the revision to take next."""
+    """Reads changes in a background thread. `position` is the next revision to return."""
 
     def __init__(self, feed: Feed, start: int) -> None:
         self.feed = feed
@@ -95,7 +95,10 @@ class _Stream:
         threading.Thread(target=self._read, args=(start,), daemon=True).start()
 
     def take(self) -> tuple[Change, ...] | int:
-        """The changes that have arrived. When there are no more: the reason why the stream has ended, if it has."""
+        """Return the changes received so far.
+
+        Once an ended stream is drained, raise its error, or return the first revision that survived compaction.
+        """
         changes: list[Change] = []
         with suppress(Empty):
             while self._end is None:
@@ -116,5 +119,5 @@ class _Stream:
             for item in self.feed.changes(start):
                 self._received.put(item)
             raise Unknown("the server ended it")
-        except Exception as error:  # the client's thread raises it
+        except Exception as error:  # `take` re-raises it in the client's thread.
             self._received.put(error)

@@ -1,4 +1,4 @@
-"""ZooKeeper: a tree of nodes, replicated by atomic broadcast. Each server answers reads from what it has itself."""
+"""ZooKeeper: a tree of znodes, replicated by atomic broadcast. Each server serves reads from its local state."""
 
 from ..declare import external
 from ..drivers import DRIVER

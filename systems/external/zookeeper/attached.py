@@ -1,4 +1,4 @@
-"""The client for a ZooKeeper ensemble that already runs."""
+"""The client for an existing ZooKeeper ensemble."""
 
 from collections.abc import Sequence
 from contextlib import closing
@@ -27,8 +27,8 @@ class ZooKeeperClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         while True:
-            found = statistics(site)
-            yield Status(found.get("Mode", ""), found.get("Zxid"), "" if found else "did not serve")
+            stats = statistics(site)
+            yield Status(stats.get("Mode", ""), stats.get("Zxid"), "" if stats else "did not serve")
 
     def set_up(self, site: Site) -> None:
         with os_errors(KazooException):

@@ -1,4 +1,4 @@
-"""Carries out operations on a server of ZooKeeper."""
+"""Executes operations on a ZooKeeper server."""
 
 import json
 
@@ -16,7 +16,7 @@ REGISTERS, ELEMENTS = "/registers", "/elements"
 
 
 def root_of(site: Site) -> str:
-    """The node under which the run keeps its nodes; "" stands for the root of the tree."""
+    """Return the parent path of the run's znodes, or "" for the root of the tree."""
     return "".join(f"/{part}" for part in (site.settings.get("database", "").strip("/"), site.prefix) if part)
 
 
@@ -59,24 +59,24 @@ class Client:
         return tuple(sorted(map(int, self._session.ask("get_children", self._root + ELEMENTS))))
 
     def _value(self, path: str) -> tuple[Value, int]:
-        """What the server has there, and its version; None and -1 if there is nothing."""
+        """Return a znode's value and version, or (None, -1) if it does not exist."""
         if self._sync:
             self._session.ask("sync", path)
         try:
-            data, facts = self._session.ask("get", path)
+            data, stat = self._session.ask("get", path)
         except NoNodeError:
             return None, -1
-        return json.loads(data), facts.version
+        return json.loads(data), stat.version
 
     def _write(self, path: str, data: bytes) -> None:
-        """Set what is there, or make it. Nothing is ever removed: what exists once does so for good."""
+        """Set or create a znode. Operations never delete one, so `set` works after a lost race to create it."""
         if not (
             self._succeeds(NoNodeError, "set", path, data) or self._succeeds(NodeExistsError, "create", path, data)
         ):
             self._session.ask("set", path, data)
 
     def _compare_and_set(self, path: str, old: Value, data: bytes) -> bool:
-        """Set what is there if it still has the version in which the old value was seen: each value is written once."""
+        """Read the znode, and set it if its version is unchanged. Values are unique, so a new version is not `old`."""
         value, version = self._value(path)
         if value != old:
             return False
@@ -84,10 +84,10 @@ class Client:
             return self._succeeds(NodeExistsError, "create", path, data)
         return self._succeeds(BadVersionError, "set", path, data, version)
 
-    def _succeeds(self, but: type[Exception], request: str, *arguments: object) -> bool:
-        """Whether it was done, False if the server refused it with that error."""
+    def _succeeds(self, expected_error: type[Exception], request: str, *arguments: object) -> bool:
+        """Send a request. Return True if it succeeds, and False if it fails with `expected_error`."""
         try:
             self._session.ask(request, *arguments)
-        except but:
+        except expected_error:
             return False
         return True

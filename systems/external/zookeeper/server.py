@@ -1,4 +1,4 @@
-"""Starts the servers of ZooKeeper, and reads their state."""
+"""Starts ZooKeeper servers and reads their state."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
@@ -26,7 +26,7 @@ admin.enableServer=false
 
 
 class ZooKeeper(Database):
-    """Servers of ZooKeeper, each a member of the one ensemble."""
+    """The adapter for a ZooKeeper ensemble."""
 
     ports = (PORT, PEERS, ELECTION)
     programs = MappingProxyType(
@@ -64,7 +64,7 @@ class ZooKeeper(Database):
         return self.role(site) in ("leader", "follower")
 
     def role(self, site: Site) -> str:
-        """What it calls its mode, "" while it does not serve."""
+        """Return the server's `Mode`, or "" while it is not serving."""
         return statistics(site).get("Mode", "")
 
     def set_up(self, site: Site) -> None:
@@ -81,32 +81,32 @@ class ZooKeeper(Database):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Servers that have caught up with the leader must hold the same nodes, made by the same transactions."""
-        held = {site.name: _everything(site) for site in sites}
-        first, expected = next(iter(held.items()))
-        for name, found in held.items():
-            for path in sorted(expected.keys() | found.keys()):
-                if found.get(path) != expected.get(path):
-                    return f"{name} has {found.get(path)} at {path}, {first} {expected.get(path)}"
+        """Compare the servers' znodes and transaction ids, once they have caught up with the leader."""
+        contents = {site.name: _everything(site) for site in sites}
+        first, expected = next(iter(contents.items()))
+        for name, actual in contents.items():
+            for path in sorted(expected.keys() | actual.keys()):
+                if actual.get(path) != expected.get(path):
+                    return f"{name} has {actual.get(path)} at {path}, {first} {expected.get(path)}"
         return ""
 
 
 def statistics(site: Site) -> dict[str, str]:
-    """The server's answer to `srvr`, which is empty while it does not serve. Raises OSError without an answer."""
-    end = site.connect(PORT)
-    with end, end.makefile("rb") as answer:
-        end.sendall(b"srvr")
-        lines = answer.read().decode(errors="replace").splitlines()
+    """Return the fields of the `srvr` command, or {} while the server is not serving. Raise OSError on failure."""
+    sock = site.connect(PORT)
+    with sock, sock.makefile("rb") as response:
+        sock.sendall(b"srvr")
+        lines = response.read().decode(errors="replace").splitlines()
     if not lines:
         raise ConnectionResetError("the server closed the connection")
     return dict(line.split(": ", 1) for line in lines if ": " in line)
 
 
 def _everything(site: Site) -> Mapping[str, object]:
-    """All nodes that clients have made, with the transactions that made and changed them."""
+    """Return each client-created znode's data, creating and last modifying transaction ids, and version."""
     with closing(Session(site)) as session:
         session.ask("sync", "/")
         parents = (root_of(site) + REGISTERS, root_of(site) + ELEMENTS)
         paths = [f"{parent}/{name}" for parent in parents for name in session.ask("get_children", parent)]
         nodes = {path: session.ask("get", path) for path in paths}
-    return {path: (data, facts.czxid, facts.mzxid, facts.version) for path, (data, facts) in nodes.items()}
+    return {path: (data, stat.czxid, stat.mzxid, stat.version) for path, (data, stat) in nodes.items()}

@@ -13,14 +13,14 @@ from ...database import Site, closed_on_error
 from ..drivers import EARLIER, server_at
 
 LOOK: Final = 0.02
-"""Seconds between looks at a connection that has no session yet. kazoo tells nobody that the server has closed it."""
+"""The polling interval in seconds while a session starts. kazoo does not report that the server disconnected."""
 
 
 class Session:
-    """Raises OSError if the server grants none. `server` is the address and port of its last connection.
+    """A ZooKeeper session. Raises OSError if none is granted. `server` is the last connection's address and port.
 
-    kazoo never repeats a request. Unless it is `strict`, it takes its session to another server when its own is gone,
-    and sends there the requests that were made meanwhile.
+    kazoo never retries a request. Unless the session is `strict`, kazoo moves it to another server after a disconnect,
+    and sends the requests that were queued in the meantime.
     """
 
     def __init__(self, site: Site, *, strict: bool = True) -> None:
@@ -32,7 +32,7 @@ class Session:
             handler=self._sockets,
             auth_data={("digest", login)} if "user" in site.settings else None,
             connection_retry={"max_tries": 1} if strict else None,
-            logger=logging.Logger("kazoo", logging.CRITICAL),  # or it prints each broken connection
+            logger=logging.Logger("kazoo", logging.CRITICAL),  # Otherwise kazoo prints each broken connection.
         )
         with closed_on_error(self):
             granted, deadline = self._driver.start_async(), monotonic() + self._timeout
@@ -47,13 +47,13 @@ class Session:
         return self._sockets.server
 
     def close(self) -> None:
-        """End the connection at once, because kazoo would wait for the server. The session ends when it is silent."""
+        """Disconnect immediately, because kazoo would wait for the server. The session then expires."""
         self._sockets.end()
         self._driver.stop()
         self._driver.close()
 
     def ask(self, request: str, *arguments: object) -> Any:
-        """The result of kazoo's method of this name. Raises its errors, and TimeoutError."""
+        """Call the kazoo method named `request`. Raises kazoo's errors or TimeoutError."""
         try:
             return getattr(self._driver, f"{request}_async")(*arguments).get(timeout=self._timeout)
         except KazooTimeoutError:
@@ -61,9 +61,9 @@ class Session:
 
 
 class _Sockets(SequentialThreadingHandler):  # type: ignore[misc]
-    """Gives kazoo its sockets from the site, which knows the user's TLS and the way to remote hosts.
+    """Makes kazoo connect through the site, which handles TLS and the route to remote hosts.
 
-    `first` was connected by the caller, who so gets the errors that kazoo would only log.
+    The caller connects `first` itself, to see the connection errors that kazoo would only log.
     """
 
     def __init__(self, site: Site, first: socket.socket | None) -> None:
@@ -84,5 +84,6 @@ class _Sockets(SequentialThreadingHandler):  # type: ignore[misc]
     def end(self) -> None:
         self._ended = True
         if self.last is not None:
-            with suppress(OSError):  # it has ended already
-                socket.socket.shutdown(self.last, socket.SHUT_RDWR)  # below TLS, which kazoo's thread may be in
+            with suppress(OSError):  # already closed
+                # Bypass the TLS layer, which kazoo's thread may be using.
+                socket.socket.shutdown(self.last, socket.SHUT_RDWR)
