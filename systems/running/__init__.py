@@ -1,1 +1,1 @@
-"""Clusters that already run: their descriptions in URLs, cluster files and compose files."""
+"""Describes existing clusters from URLs, cluster files and compose files."""

@@ -1,4 +1,4 @@
-"""The client of a cluster that already runs, and the servers as this client sees them."""
+"""Finds the client for an existing cluster, and builds a `Site` for each of its servers."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -15,13 +15,13 @@ from .own_client import OwnClient
 from .settings import tls_context
 
 CLIENTS: Final = {entry.schemes[0]: entry.client for entry in DATABASES.values() if entry.client}
-"""The bundled clients by their usual names."""
+"""The bundled clients by canonical name."""
 ALIASES: Final = {scheme: entry.schemes[0] for entry in DATABASES.values() for scheme in entry.schemes}
-"""The usual name for each name of a bundled client."""
+"""Maps each name of a bundled client to its canonical name."""
 
 
 def client_named(name: str, directory: str = "") -> ClusterClient:
-    """A bundled client, or `module:Class`, whose module may be in `directory`. Raises UsageError if there is none."""
+    """Return a bundled client, or load `module:Class`, searching `directory` too. Raise UsageError on failure."""
     if ":" in name:
         return OwnClient(name, directory)
     if name not in ALIASES:
@@ -33,14 +33,13 @@ def client_named(name: str, directory: str = "") -> ClusterClient:
 
 
 def client_of(cluster: RunningCluster) -> ClusterClient:
-    """The client that the cluster's description names."""
     return client_named(cluster.client, cluster.directory)
 
 
 def sites_of(
     cluster: RunningCluster, prefix: str, timeout: float, options: Mapping[str, str], keys: Sequence[str] = ()
 ) -> list[Site]:
-    """The servers as a client sees them. Raises UsageError if the files for TLS cannot be used."""
+    """Return a `Site` for each server. Raise UsageError if the TLS files are unusable."""
     first = Site(
         name=next(iter(cluster.nodes)),
         addresses={name: address.host for name, address in cluster.nodes.items()},

@@ -1,4 +1,4 @@
-"""Finds the containers that Docker Compose has made of a file, by their labels. Only Compose reads the file."""
+"""Finds the containers of a compose file by their labels. Parsing the file is left to Docker Compose."""
 
 import json
 import os
@@ -13,15 +13,15 @@ from .engine import Container, Engine
 from .settings import read_text
 
 EXTENSION: Final = "x-splitbrain"
-"""The key under which a compose file may have anything that a cluster file has."""
+"""The compose file key under which any cluster file key may appear."""
 OF_SIMULATOR: Final = ("environment", "tests", "within", "images")
-"""Its keys that only the simulator reads (bench/applications/compose_file.py)."""
+"""The extension's keys that only the simulator reads (bench/applications/compose_file.py)."""
 
 
 def project_of(path: Path, containers: Sequence[Container], name: str) -> list[Container]:
-    """The containers of the project that runs this file. If it runs more than once, `name` must say which is meant."""
-    ours = [each for each in containers if path.resolve() in map(Path.resolve, files_of(each))]
-    running = sorted({each.label("project") for each in ours if each.runs})
+    """Return the containers of the project that runs this file. If several projects do, `name` must select one."""
+    from_file = [each for each in containers if path.resolve() in map(Path.resolve, files_of(each))]
+    running = sorted({each.label("project") for each in from_file if each.runs})
     if not running:
         raise UsageError(
             f"none of this file's containers are running: start them with `docker compose -f {path.name} up -d`"
@@ -33,13 +33,13 @@ def project_of(path: Path, containers: Sequence[Container], name: str) -> list[C
 
 
 def members_of(project: str, containers: Sequence[Container]) -> list[Container]:
-    """The containers of a project, except those that `docker compose run` has made."""
-    found = (each for each in containers if each.label("project") == project and each.label("oneoff") != "True")
-    return sorted(found, key=lambda each: (each.label("service"), each.name))
+    """Return a project's containers, except one-off containers from `docker compose run`."""
+    members = (each for each in containers if each.label("project") == project and each.label("oneoff") != "True")
+    return sorted(members, key=lambda each: (each.label("service"), each.name))
 
 
 def named(containers: Sequence[Container]) -> dict[str, Container]:
-    """The containers by the names of their services. Replicas also have their numbers, as in `db-2`."""
+    """Key the containers by service, numbering replicas as in `db-2`. If these collide, use container names."""
     replicas = Counter(each.label("service") for each in containers)
 
     def name(container: Container) -> str:
@@ -51,25 +51,25 @@ def named(containers: Sequence[Container]) -> dict[str, Container]:
 
 
 def files_of(container: Container) -> list[Path]:
-    """The compose files from which the container was made."""
+    """Return the compose files from which the container was created."""
     directory = Path(container.label("project.working_dir"))
     return [directory / name for name in container.label("project.config_files").split(",") if name]
 
 
 def extension_of(engine: Engine, files: Sequence[Path], variables: str = "") -> dict[str, Any]:
-    """The content of `x-splitbrain` in these files. `variables` names the files of `--env-file`, with commas."""
+    """Return the cluster keys under `x-splitbrain`. `variables` is a comma-separated list of `--env-file` paths."""
     if not any(os.path.isfile(file) and EXTENSION in read_text(file) for file in files):
         return {}
     options = [f"--file={file}" for file in files] + [f"--env-file={file}" for file in variables.split(",") if file]
-    printed = engine.ask("compose", *options, "config", "--format", "json")
-    extension = json.loads(printed.replace(b"$$", b"$")).get(EXTENSION) or {}  # Compose doubles each dollar sign
+    output = engine.ask("compose", *options, "config", "--format", "json")
+    extension = json.loads(output.replace(b"$$", b"$")).get(EXTENSION) or {}  # Compose doubles each dollar sign
     if not isinstance(extension, dict):
         raise UsageError(f"{EXTENSION} must be a mapping with the keys of a cluster file")
     return split_extension(extension)[1]
 
 
 def split_extension(extension: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The keys for the simulator, and the others. An option of the simulator has a list of values."""
+    """Split the extension into (simulator keys, cluster keys). An option with a list value is for the simulator."""
     simulated = {key: value for key, value in extension.items() if key in OF_SIMULATOR}
     others = {key: value for key, value in extension.items() if key not in OF_SIMULATOR}
     if isinstance(options := extension.get("options"), dict):

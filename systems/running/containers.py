@@ -1,4 +1,8 @@
-"""Describes a cluster in containers by asking their engine: for a compose file, or for a cluster file's recipe."""
+"""Discovers a containerized cluster by querying its engine, given a compose file or a cluster file's recipe.
+
+A *recipe* is the command that controls the servers, such as `docker compose`. A node's *target* is its service or
+container name.
+"""
 
 import json
 import os
@@ -28,13 +32,13 @@ T = TypeVar("T")
 R = TypeVar("R")
 VERBS: Final = ("kill", "pause", "cut", "delay")
 FRESH: Final = 3.0
-"""Seconds for which an answer is kept, because a run describes its cluster several times before it begins."""
+"""How many seconds a result is cached. A run describes its cluster several times before it starts."""
 _ANSWERS: Final[dict[object, tuple["Found", float]]] = {}
 
 
 @dataclass(frozen=True)
 class Found:
-    """What the engine has told. `keys` are those of a cluster file, and `nodes` the addresses that no file gives."""
+    """The result of discovery. `keys` are cluster file keys, and `nodes` are the addresses if no file lists them."""
 
     containers: Containers | None
     refusals: Mapping[str, str]
@@ -46,51 +50,51 @@ class Found:
 
 
 def of_compose_file(path: Path, choice: str) -> Found:
-    """The cluster that runs this file. `choice` names the client if there are several. Raises UsageError."""
-    changed = path.stat().st_mtime_ns
-    extension = _extension(path, changed, tuple(os.environ.items()))
+    """Discover the cluster that runs this file. `choice` selects the client if several fit. Raises UsageError."""
+    mtime = path.stat().st_mtime_ns
+    extension = _extension(path, mtime, tuple(os.environ.items()))
     recipe = str(extension.get("recipe", ""))
     engine = Engine(local_engine_of(recipe) or Engine.command).pinned()
     project = re.search(r"\s(?:-p|--project-name)[ =](\S+)", recipe)
     name = project[1] if project else os.environ.get("COMPOSE_PROJECT_NAME", "")
     ids = engine.labelled("project")
-    question = (path, changed, choice, name, engine, *ids)
-    if question not in _ANSWERS or time.monotonic() > _ANSWERS[question][1]:
-        everyone = named(project_of(path, engine.inspect(ids), name))
-        _ANSWERS[question] = (
-            _of_project(engine, everyone, _keys(engine, path, everyone, extension), choice),
+    cache_key = (path, mtime, choice, name, engine, *ids)
+    if cache_key not in _ANSWERS or time.monotonic() > _ANSWERS[cache_key][1]:
+        all_containers = named(project_of(path, engine.inspect(ids), name))
+        _ANSWERS[cache_key] = (
+            _of_project(engine, all_containers, _keys(engine, path, all_containers, extension), choice),
             time.monotonic() + FRESH,
         )
-    return _ANSWERS[question][0]
+    return _ANSWERS[cache_key][0]
 
 
 def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found:
-    """The containers of the nodes with these targets. If they cannot be found, all faults are refused."""
+    """Find each node's container by its target. If that fails, the result refuses all faults."""
     try:
         engine = Engine(engine_of(recipe)).pinned()
         if is_compose(recipe):
             ids = output_of((*SHELL, f"{recipe} ps --all --quiet"), cwd=directory)
-            everyone = [each for each in engine.inspect(ids.decode().split()) if each.label("oneoff") != "True"]
-            return _of_targets(engine, targets, named(everyone))
-        everyone = engine.inspect(targets.values())
-        if project := next((each.label("project") for each in everyone), ""):
-            beside = members_of(project, engine.inspect(engine.labelled(f"project={project}")))
-            everyone += [each for each in beside if all(each.id != other.id for other in everyone)]
-        return _of_targets(engine, targets, {each.name: each for each in everyone})
+            containers = [each for each in engine.inspect(ids.decode().split()) if each.label("oneoff") != "True"]
+            return _of_targets(engine, targets, named(containers))
+        containers = engine.inspect(targets.values())
+        if project := next((each.label("project") for each in containers), ""):
+            siblings = members_of(project, engine.inspect(engine.labelled(f"project={project}")))
+            containers += [each for each in siblings if all(each.id != other.id for other in containers)]
+        return _of_targets(engine, targets, {each.name: each for each in containers})
     except UsageError as error:
         return Found(None, dict.fromkeys(VERBS, str(error)))
 
 
 def through_shell(ways: Mapping[str, tuple[str, str]], directory: Path) -> Found:
-    """The containers of nodes with these recipes and targets, which only a shell can follow. Raises UsageError.
+    """Find containers through recipes that need a shell. Raises UsageError.
 
-    Each node may have an engine of its own, as with `ssh {node} docker`.
+    `ways` maps each node to its recipe and target. Each node may have a different engine, as with `ssh {node} docker`.
     """
     placements: dict[str, Placement] = {}
     risks = []
     for recipe in dict.fromkeys(recipe for recipe, _ in ways.values()):
         engine = Engine((without_compose(recipe),), shell_in=str(directory)).pinned()
-        targets = {node: target for node, (its, target) in ways.items() if its == recipe}
+        targets = {node: target for node, (node_recipe, target) in ways.items() if node_recipe == recipe}
         servers = _at_once(partial(_container_through, engine, recipe), targets)
         placements |= _placements(engine, servers)
         risks.append(kill_risk(engine, servers))
@@ -98,46 +102,48 @@ def through_shell(ways: Mapping[str, tuple[str, str]], directory: Path) -> Found
 
 
 def target_of(template: str, node: str) -> str:
-    """The service or container of a node."""
+    """Return a node's service or container name."""
     return (template or "{node}").replace("{node}", node)
 
 
 @lru_cache(8)
-def _extension(path: Path, changed: int, environment: object) -> Mapping[str, Any]:
+def _extension(path: Path, mtime: int, environment: object) -> Mapping[str, Any]:
     try:
         return extension_of(Engine(), [path])
-    except UsageError:  # it may need the other files of its project, with which it is read again
+    except UsageError:  # The file may depend on the project's other files. `_keys` rereads it with them.
         return {}
 
 
-def _keys(engine: Engine, path: Path, everyone: Mapping[str, Container], alone: Mapping[str, Any]) -> dict[str, Any]:
-    """The extension in all files from which the project was started. `alone` is that of this file by itself."""
-    first = next(each for each in everyone.values() if path.resolve() in map(Path.resolve, files_of(each)))
+def _keys(engine: Engine, path: Path, containers: Mapping[str, Container], alone: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the extension merged from all of the project's files. `alone` is the extension of `path` only."""
+    first = next(each for each in containers.values() if path.resolve() in map(Path.resolve, files_of(each)))
     files, variables = files_of(first), first.label("project.environment_file")
     return dict(alone) if alone and len(files) == 1 and not variables else extension_of(engine, files, variables)
 
 
-def _of_project(engine: Engine, everyone: Mapping[str, Container], keys: dict[str, Any], choice: str) -> Found:
+def _of_project(engine: Engine, containers: Mapping[str, Container], keys: dict[str, Any], choice: str) -> Found:
     services = keys.pop("services", None)
-    occupied = _occupied(engine, everyone)
+    occupied = _occupied(engine, containers)
     chosen = _of_services(occupied, services) if services else occupied
     keys["client"] = client = client_for(list(chosen.values()), choice or str(keys.get("client", "")))
     if isinstance(keys.get("nodes"), dict):
         targets = {node: target_of(str(keys.get("target", "")), node) for node in keys["nodes"]}
         try:
-            found = _of_targets(engine, targets, everyone)
+            cluster = _of_targets(engine, targets, containers)
         except UsageError as error:
             return Found(None, dict.fromkeys(VERBS, str(error)), keys)
     else:
         servers = {name: chosen[name] for name in servers_among(chosen, client)}
-        found = _of_programs(engine, servers, everyone, occupied, client)
-    assert found.containers is not None
-    ids = {member.id for member in found.containers.servers.values()}
-    return replace(found, keys=login_of(engine, [each for each in everyone.values() if each.id in ids], client) | keys)
+        cluster = _of_programs(engine, servers, containers, occupied, client)
+    assert cluster.containers is not None
+    ids = {member.id for member in cluster.containers.servers.values()}
+    return replace(
+        cluster, keys=login_of(engine, [each for each in containers.values() if each.id in ids], client) | keys
+    )
 
 
 def _of_services(occupied: Mapping[str, Occupied], services: object) -> dict[str, Occupied]:
-    """The containers of these services, or of these replicas."""
+    """Select containers by service or replica name."""
     names = {name: (name, each.container.label("service")) for name, each in occupied.items()}
     known = sorted({name for pair in names.values() for name in pair})
     if not isinstance(services, list) or any(name not in known for name in services):
@@ -148,11 +154,11 @@ def _of_services(occupied: Mapping[str, Occupied], services: object) -> dict[str
 def _of_programs(
     engine: Engine,
     servers: Mapping[str, Occupied],
-    everyone: Mapping[str, Container],
+    all_containers: Mapping[str, Container],
     occupied: Mapping[str, Occupied],
     client: str,
 ) -> Found:
-    """The cluster of these servers, at the ports on which they listen."""
+    """Describe a cluster whose addresses come from the ports on which the servers listen."""
 
     def ports(each: Occupied) -> tuple[int, ...]:
         if each in servers.values():
@@ -161,40 +167,46 @@ def _of_programs(
             return ()
         return tuple(engine.listening(each.container) or sorted(each.container.published))
 
-    found = _at_once(ports, occupied)
-    members = {name: Member(each.container.id, each.container.name, found[name]) for name, each in occupied.items()}
+    ports_by_name = _at_once(ports, occupied)
+    members = {
+        name: Member(each.container.id, each.container.name, ports_by_name[name]) for name, each in occupied.items()
+    }
     nodes = {
-        name: each.container.published.get(found[name][0]) or Address(each.container.name, found[name][0])
+        name: each.container.published.get(ports_by_name[name][0])
+        or Address(each.container.name, ports_by_name[name][0])
         for name, each in servers.items()
     }
-    return _found(engine, {name: each.container for name, each in servers.items()}, members, everyone, nodes)
+    return _found(engine, {name: each.container for name, each in servers.items()}, members, all_containers, nodes)
 
 
-def _of_targets(engine: Engine, targets: Mapping[str, str], everyone: Mapping[str, Container]) -> Found:
-    """The cluster of the nodes that a file lists with their addresses."""
+def _of_targets(engine: Engine, targets: Mapping[str, str], containers: Mapping[str, Container]) -> Found:
+    """Describe a cluster whose nodes and addresses a file lists."""
     servers = {}
     for node, target in targets.items():
-        fitting = [each for name, each in everyone.items() if name == target or each.is_called(target)]
-        if not fitting:
-            known = (
-                f"found {', '.join(everyone)}" if everyone else "check that it is running, and check its project name"
+        matches = [each for name, each in containers.items() if name == target or each.is_called(target)]
+        if not matches:
+            hint = (
+                f"found {', '.join(containers)}"
+                if containers
+                else "check that it is running, and check its project name"
             )
-            raise UsageError(f"the engine has no container for {target} ({known})")
-        servers[node] = fitting[0]
-    others = _occupied(engine, {name: each for name, each in everyone.items() if each not in servers.values()})
-    beside = {name: each.container for name, each in others.items() if not each.runs(PROXIES)}  # clients may need them
-    members = {name: Member(each.id, each.name) for name, each in (beside | servers).items()}
-    return _found(engine, servers, members, everyone, {})
+            raise UsageError(f"the engine has no container for {target} ({hint})")
+        servers[node] = matches[0]
+    others = _occupied(engine, {name: each for name, each in containers.items() if each not in servers.values()})
+    # Leave proxies out, because clients may need them.
+    non_proxies = {name: each.container for name, each in others.items() if not each.runs(PROXIES)}
+    members = {name: Member(each.id, each.name) for name, each in (non_proxies | servers).items()}
+    return _found(engine, servers, members, containers, {})
 
 
 def _found(
     engine: Engine,
     servers: Mapping[str, Container],
     members: Mapping[str, Member],
-    everyone: Mapping[str, Container],
+    all_containers: Mapping[str, Container],
     nodes: Mapping[str, Address],
 ) -> Found:
-    ended = {name: each for name, each in everyone.items() if not each.runs and each not in servers.values()}
+    ended = {name: each for name, each in all_containers.items() if not each.runs and each not in servers.values()}
     containers = Containers(
         engine=engine.command,
         project=next(iter(servers.values())).label("project"),
@@ -216,8 +228,8 @@ def _found(
 
 def _container_through(engine: Engine, recipe: str, target: str) -> Container:
     names = f"$({recipe} ps --all --quiet {target})" if is_compose(recipe) else target
-    printed = output_of((*SHELL, f"{engine.line} container inspect {names}"), cwd=engine.shell_in)
-    described = json.loads(printed or "[]")
+    output = output_of((*SHELL, f"{engine.line} container inspect {names}"), cwd=engine.shell_in)
+    described = json.loads(output or "[]")
     if len(described) != 1:
         raise UsageError(f"{target} matches {len(described)} containers")
     return Container(described[0])

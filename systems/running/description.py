@@ -1,4 +1,4 @@
-"""Reads a running cluster from a URL, a cluster file or a compose file, and makes a system under test of it."""
+"""Builds a system under test for an existing cluster, from a URL, a cluster file or a compose file."""
 
 import json
 import os
@@ -32,7 +32,7 @@ DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
 WORKLOADS: Final = ("register", "readers", "objects", "set", "bank", "queue", *TRANSACTIONAL, "ranges")
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
-"""Parameters that applications have in their URLs, and that a test does not need."""
+"""Driver parameters that are common in application URLs, and that a test ignores."""
 UNSEEN: Final = "Splitbrain cannot tell whether the servers restart with their data"
 OWN_KILL: Final = "Splitbrain cannot tell what the custom kill and start commands do to the data"
 
@@ -52,7 +52,7 @@ class _File(msgspec.Struct, kw_only=True):
 
 
 def system_of(name: str) -> System:
-    """The cluster of this URL or file as a system. Raises UsageError."""
+    """Return the system under test for a cluster URL or file. Raises UsageError."""
     cluster = cluster_of(name)
     client = client_of(cluster)
 
@@ -84,7 +84,7 @@ def system_of(name: str) -> System:
 
 
 def cluster_of(name: str) -> RunningCluster:
-    """The cluster of this URL or file. No server is contacted, but the engine of containers is. Raises UsageError."""
+    """Describe the cluster of a URL or file. This queries the container engine, but no server. Raises UsageError."""
     if is_url(name):
         name = public(name)
         try:
@@ -96,19 +96,19 @@ def cluster_of(name: str) -> RunningCluster:
     try:
         if path.suffix.lower() == ".toml":
             return _cluster(str(path), path.parent, _toml(text))
-        found = of_compose_file(path, choice)
-        return _cluster(os.path.abspath(name), path.parent, found.keys, found)
+        discovered = of_compose_file(path, choice)
+        return _cluster(os.path.abspath(name), path.parent, discovered.keys, discovered)
     except (UsageError, tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise UsageError(f"{file}: {error}") from None
 
 
 def options_of(client: ClusterClient) -> dict[str, tuple[str, ...]]:
-    """The options that can be chosen for a running cluster, with their values."""
+    """Return the options that are available for an existing cluster, with their values."""
     return {name: values for name, values in client.system.options.items() if name in client.options}
 
 
 def known_keys() -> set[str]:
-    """The keys that a compose file may have for a running cluster of any database whose driver is installed."""
+    """Return the cluster keys that a compose file may have, for all databases whose driver is installed."""
     settings = (name for client in CLIENTS if not missing_driver(client) for name in client_named(client).settings)
     return {"services", *_File.__struct_fields__, *COMMON, *SYNONYMS, *settings}
 
@@ -122,7 +122,7 @@ def _toml(text: str) -> dict[str, Any]:
 
 
 def _url(url: str) -> dict[str, Any]:
-    """The content of a cluster file that says the same."""
+    """Parse a URL into the content of an equivalent cluster file."""
     scheme, _, rest = url.partition("://")
     rest, _, query = rest.partition("?")
     user, _, rest = rest.rpartition("@")
@@ -131,22 +131,25 @@ def _url(url: str) -> dict[str, Any]:
     client = scheme if scheme in ALIASES else scheme.removesuffix("s")
     if client not in ALIASES or scheme not in (client, *client_named(client).tls_schemes):
         raise UsageError(f"it must begin with one of {'://, '.join(CLIENTS)}://")
-    found = client_named(client)
-    port = next((found.scheme_ports[word] for word in (scheme, *extras) if word in found.scheme_ports), found.port)
+    cluster_client = client_named(client)
+    port = next(
+        (cluster_client.scheme_ports[word] for word in (scheme, *extras) if word in cluster_client.scheme_ports),
+        cluster_client.port,
+    )
     addresses = [str(address_of(host, port)) for host in hosts.split(",")]
-    given = {"user": user, "database": path, "tls": "on" if scheme != client or "tls" in extras else ""}
-    if "master" in found.settings and not path.isdecimal():
-        given["master"], _, given["database"] = path.partition("/")
-    given |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
-    given = {name: unquote(value) for name, value in given.items() if name not in OF_DRIVERS} | secrets_of(url)
-    if given.keys() & {"recipe", "target", "commands"}:
+    settings = {"user": user, "database": path, "tls": "on" if scheme != client or "tls" in extras else ""}
+    if "master" in cluster_client.settings and not path.isdecimal():
+        settings["master"], _, settings["database"] = path.partition("/")
+    settings |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
+    settings = {name: unquote(value) for name, value in settings.items() if name not in OF_DRIVERS} | secrets_of(url)
+    if settings.keys() & {"recipe", "target", "commands"}:
         raise UsageError("commands belong in a cluster file")
-    options = {name: given.pop(name) for name in options_of(found) if name in given}
-    return {**given, "client": client, "nodes": {address: address for address in addresses}, "options": options}
+    options = {name: settings.pop(name) for name in options_of(cluster_client) if name in settings}
+    return {**settings, "client": client, "nodes": {address: address for address in addresses}, "options": options}
 
 
 def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found | None = None) -> RunningCluster:
-    """`found` has the containers of a compose file."""
+    """Build a cluster from the keys of a cluster file. For a compose file, `found` has its containers."""
     file = msgspec.convert(data, _File)
     client = client_named(file.client, str(directory))
     settings = {name: str(value) for name, value in data.items() if name not in _File.__struct_fields__}
@@ -179,48 +182,48 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
 
 
 def _by_other_tool(cluster: RunningCluster, file: _File, found: Found | None) -> RunningCluster:
-    """The cluster with all that can be learned through a recipe for a shell, such as `ssh db1 docker` or `kubectl`.
+    """Complete the description through a recipe that needs a shell, such as `ssh db1 docker` or `kubectl`.
 
-    If the recipe answers no questions, its commands stay as they are, and nothing is known about kills.
+    If the recipe cannot be queried, its commands stay unchanged, and the risk of a kill is unknown.
     """
     if found and found.containers:
         cluster = msgspec.structs.replace(cluster, containers=found.containers, refusals=dict(found.refusals))
-    directory, ways = Path(cluster.directory), {}
+    directory, recipes_and_targets = Path(cluster.directory), {}
     for node, address in cluster.nodes.items():
         values = {"node": node, "host": address.host, "port": address.port}
         recipe, target = (cluster.unmasked(filled(text, values)) for text in (file.recipe, file.target or "{node}"))
-        ways[node] = recipe, target
+        recipes_and_targets[node] = recipe, target
     try:
         if tool_of(file.recipe) == "kubectl":
-            options = pinning_options(next(iter(ways.values()))[0], directory)
+            options = pinning_options(next(iter(recipes_and_targets.values()))[0], directory)
             commands = commands_of(f"{file.recipe} {options}".strip(), file.target, file.commands)
             cluster = msgspec.structs.replace(cluster, commands=commands)
-            return msgspec.structs.replace(cluster, kill_risk=pod_risk(ways, directory))
+            return msgspec.structs.replace(cluster, kill_risk=pod_risk(recipes_and_targets, directory))
         if tool_of(file.recipe) not in ENGINES:
             return cluster
-        seen = through_shell(ways, directory)
+        discovered = through_shell(recipes_and_targets, directory)
     except (UsageError, json.JSONDecodeError) as error:
         reason = cluster.masked(f"the recipe does not show how the servers run: {error}")
         return msgspec.structs.replace(cluster, kill_risk=Risk(reason))
     placements = {
         node: msgspec.structs.replace(each, engine=cluster.masked(each.engine))
-        for node, each in seen.placements.items()
+        for node, each in discovered.placements.items()
     }
     commands = container_commands(file.commands)
-    return msgspec.structs.replace(cluster, commands=commands, placements=placements, kill_risk=seen.kill_risk)
+    return msgspec.structs.replace(cluster, commands=commands, placements=placements, kill_risk=discovered.kill_risk)
 
 
-def _in_containers(cluster: RunningCluster, found: Found, own: Mapping[str, str]) -> RunningCluster:
-    """The cluster with commands that act on its containers. The user answers for commands of their own."""
-    replaced = {*own, *["kill"] * ("start" in own)}
-    refusals = {verb: why for verb, why in found.refusals.items() if verb not in replaced}
-    if own.get("cut") == "":
+def _in_containers(cluster: RunningCluster, found: Found, custom: Mapping[str, str]) -> RunningCluster:
+    """Add commands that act on the containers. Faults with `custom` commands are the user's responsibility."""
+    replaced = {*custom, *["kill"] * ("start" in custom)}
+    refusals = {verb: reason for verb, reason in found.refusals.items() if verb not in replaced}
+    if custom.get("cut") == "":
         refusals["cut"] = 'the file has cut = ""'
     if found.containers is None:
         return msgspec.structs.replace(cluster, refusals=refusals)
     return msgspec.structs.replace(
         cluster,
-        commands=container_commands(own),
+        commands=container_commands(custom),
         notes=found.notes,
         refusals=refusals,
         containers=found.containers,
@@ -229,9 +232,9 @@ def _in_containers(cluster: RunningCluster, found: Found, own: Mapping[str, str]
     )
 
 
-def _nodes(given: Mapping[str, str], client: ClusterClient) -> dict[str, Address]:
+def _nodes(addresses: Mapping[str, str], client: ClusterClient) -> dict[str, Address]:
     nodes: dict[str, Address] = {}
-    for name, text in given.items():
+    for name, text in addresses.items():
         if name in (*COMMON, *_File.__struct_fields__) or is_secret(name):
             raise UsageError(f"{name} is in the [nodes] table: move it above that table")
         try:
@@ -244,17 +247,17 @@ def _nodes(given: Mapping[str, str], client: ClusterClient) -> dict[str, Address
     return nodes
 
 
-def _options(given: Mapping[str, object], known: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
-    for name, value in given.items():
+def _options(options: Mapping[str, object], known: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    for name, value in options.items():
         if name not in known:
             raise UsageError(f"unknown option {name!r}: choose from {', '.join(known) or 'none'}")
         if str(value) not in known[name]:
             raise UsageError(f"option {name} must be {' or '.join(known[name])}, not {value!r}")
-    return {name: str(value) for name, value in given.items()}
+    return {name: str(value) for name, value in options.items()}
 
 
-def _time(name: str, given: object) -> int:
-    length = nanoseconds(str(given))
+def _time(name: str, value: object) -> int:
+    length = nanoseconds(str(value))
     if length < SECOND:
-        raise UsageError(f'{name} is {given!r}: use at least one second, as in "10s"')
+        raise UsageError(f'{name} is {value!r}: use at least one second, as in "10s"')
     return length

@@ -1,4 +1,4 @@
-"""Asks a Docker engine about its containers, through the command `docker`. Nothing here changes a container."""
+"""Queries a Docker or Podman engine through its command line. Nothing here changes a container."""
 
 import io
 import json
@@ -19,7 +19,7 @@ from splitbrain.errors import UsageError
 from ..cluster import Address
 
 PATIENCE: Final = 120
-"""Seconds that the engine has for an answer."""
+"""The timeout of an engine command, in seconds."""
 SHELL: Final = ("/bin/sh", "-c")
 _LISTENING: Final = "0A"
 _EVERYWHERE: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
@@ -29,7 +29,7 @@ _SIGNS_OF_CONTAINER: Final = ("/.dockerenv", "/run/.containerenv")
 
 @dataclass(frozen=True)
 class Container:
-    """A container as `docker inspect` has described it."""
+    """A container, as described by `docker inspect`."""
 
     described: Mapping[str, Any] = field(repr=False)
 
@@ -55,7 +55,7 @@ class Container:
         state = self.described["State"]
         return bool(state["Running"] or state.get("Paused")) and not state.get(
             "Restarting"
-        )  # Podman's pause ends Running
+        )  # Podman clears `Running` while a container is paused.
 
     @property
     def health(self) -> Mapping[str, Any]:
@@ -106,25 +106,25 @@ class Container:
         }
 
     def owner(self, mode: str) -> str:
-        """The container whose namespace it uses, by a setting such as `PidMode`; "" if there is none."""
+        """Return the container whose namespace this one shares through a setting such as `PidMode`, or ""."""
         kind, _, owner = str(self.host.get(mode)).partition(":")
         return owner if kind == "container" else ""
 
     def label(self, name: str) -> str:
-        """A label that Compose has given it, such as `service`; "" if there is none."""
+        """Return a Compose label such as `service`, or "" if it is missing."""
         return str((self.config.get("Labels") or {}).get(f"com.docker.compose.{name}", ""))
 
     def is_called(self, name: str) -> bool:
-        """Whether this is its name, or the beginning of its id."""
+        """Return whether `name` is the container's name, or at least the first 12 characters of its id."""
         return name == self.name or (len(name) >= len(self.id) and self.described["Id"].startswith(name))
 
 
 @dataclass(frozen=True)
 class Engine:
-    """The engine that this command leads to, such as `sudo docker`. Methods raise UsageError if it does not answer.
+    """A container engine, reached by a command such as `sudo docker`. Methods raise UsageError if that fails.
 
-    With `shell_in`, the command is text for a shell in that directory, such as `ssh db1 docker`. A second shell may
-    read the words of a question again, so they have no spaces or quotes.
+    With `shell_in`, the command is a shell line that runs in that directory, such as `ssh db1 docker`. A remote shell
+    may parse the arguments a second time, so they must not contain spaces or quotes.
     """
 
     command: tuple[str, ...] = ("docker",)
@@ -133,7 +133,7 @@ class Engine:
 
     @property
     def line(self) -> str:
-        """The command as text for a shell."""
+        """The command as a shell line."""
         return " ".join(self.command) if self.shell_in else shlex.join(self.command)
 
     @property
@@ -141,42 +141,42 @@ class Engine:
         return bool(re.search(r"(^|[\s/])podman(\s|$)", self.line))
 
     def ask(self, *words: str, given: bytes = b"", excused: str = "") -> bytes:
-        """The output of the command with these further words and this input. It may fail with the `excused` words."""
+        """Run a subcommand with `given` as input, and return its output. Ignore an error that contains `excused`."""
         command = (*SHELL, f"{self.line} {shlex.join(words)}") if self.shell_in else (*self.command, *words)
         return output_of(command, excused, input=given, env=self.environment, cwd=self.shell_in or None)
 
     def pinned(self) -> "Engine":
-        """The same engine, by a command that `docker context use` does not lead elsewhere."""
+        """Return the engine with an explicit context, so that a later `docker context use` does not redirect it."""
         if self.is_podman or _CHOOSES_ENGINE.search(self.line):
             return self
         contexts = json.loads(self.ask("context", "inspect") or "[]")  # Podman under the name docker has none
         return replace(self, command=(*self.command, "--context", contexts[0]["Name"])) if contexts else self
 
     def identity(self) -> str:
-        """A text that tells this engine from others, and outlives its restarts."""
+        """Return a string that identifies this engine across restarts."""
         return self._information("{{.ID}}", "{{.Host.Hostname}}:{{.Store.GraphRoot}}")
 
     def architecture(self) -> str:
-        """The processor of the engine's machine: Docker says `x86_64`, and Podman `amd64`."""
+        """Return the CPU architecture of the engine's host, such as `x86_64` (Docker) or `amd64` (Podman)."""
         return self._information("{{.Architecture}}", "{{.Host.Arch}}")
 
     def running(self) -> list[Container]:
-        """All containers of the engine that run."""
+        """Return all running containers."""
         return self.inspect(self.ask("ps", "--quiet").decode().split())
 
     def labelled(self, label: str) -> list[str]:
-        """The ids of the containers with this label of Compose, also of those that have ended."""
+        """Return the ids of the containers with this Compose label, including stopped ones."""
         return self.ask("ps", "--all", "--quiet", "--filter", f"label=com.docker.compose.{label}").decode().split()
 
     def inspect(self, names: Iterable[str]) -> list[Container]:
-        """Those of these containers that exist."""
+        """Inspect the named containers, skipping any that do not exist."""
         if not (names := list(names)):
             return []
         output = self.ask("container", "inspect", *names, excused="no such container")
         return [*map(Container, json.loads(output or "[]"))]
 
     def processes(self, container: Container) -> list[str]:
-        """The command lines of its processes; none if the engine cannot list them."""
+        """Return the command lines of a container's processes, or [] if the engine cannot list them."""
         with suppress(UsageError):
             columns = ("pid", "args") if self.is_podman else ("-o", "pid,args")
             lines = self.ask("top", container.id, *columns).decode(errors="replace").splitlines()
@@ -184,16 +184,18 @@ class Engine:
         return []
 
     def listening(self, container: Container) -> list[int]:
-        """The TCP ports on which it listens for other machines; none if its image has no `cat` to tell."""
+        """Return a container's listening TCP ports, except on 127.x.x.x. Return [] if its image has no `cat`."""
         rows: list[list[str]] = []
         with suppress(UsageError):
             tables = self.ask("exec", container.id, "cat", "/proc/net/tcp", "/proc/net/tcp6", excused="tcp6")
             rows = [line.split() for line in tables.decode().splitlines()]
-        ends = [row[1].split(":") for row in rows if row[3:4] == [_LISTENING]]
-        return sorted({int(port, 16) for host, port in ends if not host.endswith("7F")})  # 127.x.x.x, backwards
+        endpoints = [row[1].split(":") for row in rows if row[3:4] == [_LISTENING]]
+        return sorted(
+            {int(port, 16) for host, port in endpoints if not host.endswith("7F")}
+        )  # 127.x.x.x, little-endian
 
     def text(self, container: Container, path: str) -> str:
-        """The content of a file in the container; "" if there is none."""
+        """Return the text of a file in the container, or "" if it cannot be read."""
         with suppress(UsageError, tarfile.TarError, UnicodeDecodeError):
             packed = self.ask(*self._copy(container, path))
             with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
@@ -202,21 +204,21 @@ class Engine:
         return ""
 
     def has_on_disk(self, container: Container, path: str) -> bool:
-        """Whether `cp` finds this file or folder. Docker's `cp` sees volumes and the image's layers, but no tmpfs."""
+        """Return whether `cp` finds this path. Docker's `cp` sees volumes and image layers, but not tmpfs mounts."""
         copy = f"{self.line} {shlex.join(self._copy(container, path))}"
         start = output_of((*SHELL, f"{copy} | head -c 512"), env=self.environment, cwd=self.shell_in or None)
         return bool(start)
 
     def resolved(self, container: Container, folder: str) -> str:
-        """The folder's path without symbolic links, as far as a shell in the container can tell."""
+        """Resolve the symbolic links in a folder's path with the container's shell, or return the path unchanged."""
         with suppress(UsageError):
             return self.ask("exec", f"--workdir={folder}", container.id, "sh", "-c", "pwd").decode().strip() or folder
         return folder
 
     def is_local(self) -> bool:
-        """Whether the ports that it publishes are on this machine.
+        """Return whether the engine publishes ports on this machine.
 
-        A socket does not prove that: a container for development mounts the socket of its host, but not the network.
+        A Unix socket does not prove this: a dev container mounts its host's socket, but does not share its network.
         """
         if self.is_podman:
             return True
@@ -229,32 +231,32 @@ class Engine:
         return forwards_ports and not any(map(os.path.exists, _SIGNS_OF_CONTAINER))
 
     def _copy(self, container: Container, path: str) -> tuple[str, ...]:
-        """The words that print a file or folder as an archive. Podman follows links without being asked."""
+        """Return the arguments that print a file or folder as a tar archive. Podman always follows links."""
         return ("cp", *["--follow-link"] * (not self.is_podman), f"{container.id}:{path}", "-")
 
-    def _information(self, of_docker: str, of_podman: str) -> str:
-        """Fields of `info`. Podman may have the name docker, and shows itself by lacking Docker's fields."""
-        answer = b"" if self.is_podman else self.ask("info", "--format", of_docker, excused="can't evaluate field")
-        return (answer.strip() or self.ask("info", "--format", of_podman).strip()).decode()
+    def _information(self, docker_format: str, podman_format: str) -> str:
+        """Return fields of `info`. Podman may be installed as `docker`, so fall back to its fields."""
+        output = b"" if self.is_podman else self.ask("info", "--format", docker_format, excused="can't evaluate field")
+        return (output.strip() or self.ask("info", "--format", podman_format).strip()).decode()
 
 
 def shown(command: Sequence[str]) -> str:
-    """The command as the user would type it, in backquotes."""
+    """Format a command as the user would type it, in backquotes."""
     return f"`{command[-1] if tuple(command[:-1]) == SHELL else shlex.join(command)}`"
 
 
 def output_of(command: Iterable[str], excused: str = "", **how: Any) -> bytes:
-    """The output of a command. Raises UsageError if it fails, unless its message has the `excused` words."""
+    """Run a command and return its output. Raise UsageError if it fails, unless its error contains `excused`."""
     words = list(command)
     try:
-        ended = subprocess.run(
+        result = subprocess.run(
             words, capture_output=True, timeout=PATIENCE, start_new_session=True, **{"input": b"", **how}
         )
     except OSError as error:
         raise UsageError(f"{words[0]} cannot be run: {error.strerror}: install it, or put it on the PATH") from None
     except subprocess.TimeoutExpired:
         raise UsageError(f"{shown(words)} did not finish within {PATIENCE} s") from None
-    message = " ".join(ended.stderr.decode(errors="replace").split())
-    if ended.returncode and not (excused and excused in message.lower()):
+    message = " ".join(result.stderr.decode(errors="replace").split())
+    if result.returncode and not (excused and excused in message.lower()):
         raise UsageError(f"{shown(words)} failed: {message[-300:]}")
-    return bytes(ended.stdout)
+    return bytes(result.stdout)

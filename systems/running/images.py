@@ -1,4 +1,4 @@
-"""Reads the port and the login of a server from the flags and variables that its usual images take."""
+"""Reads a server's port and credentials from the flags and environment variables of common images."""
 
 import re
 import shlex
@@ -17,34 +17,36 @@ NOT_FOR_CLIENTS: Final = (2380, 2888, 3888, 4369, 4444, 4567, 4568, 6222, 8008, 
 
 
 def port_of(engine: Engine, server: Occupied, client: str) -> int:
-    """The port for clients inside the container."""
-    container, known = server.container, client_named(client)
+    """Return the client port inside the container."""
+    container, cluster_client = server.container, client_named(client)
     values = values_of(container)
-    given = [found[1] for line in server.processes if (found := re.match(r"\S*(?:redis|valkey)-\w+ \S+:(\d+)", line))]
-    for name in known.image_ports.split():
-        given += re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", values.get(name, ""))
-    if given:
-        return int(given[0])
-    usual = SENTINEL_PORT if server.runs(SENTINEL) else known.port
-    if container.on_host or usual in container.published:
-        return usual
+    configured = [
+        match[1] for line in server.processes if (match := re.match(r"\S*(?:redis|valkey)-\w+ \S+:(\d+)", line))
+    ]
+    for name in cluster_client.image_ports.split():
+        configured += re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", values.get(name, ""))
+    if configured:
+        return int(configured[0])
+    default = SENTINEL_PORT if server.runs(SENTINEL) else cluster_client.port
+    if container.on_host or default in container.published:
+        return default
     listening = [port for port in engine.listening(container) if port not in NOT_FOR_CLIENTS]
-    return usual if usual in listening or not listening else listening[0]
+    return default if default in listening or not listening else listening[0]
 
 
 def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[str, str]:
-    """The settings for the login. A variable `NAME_FILE` with the path of a file counts as `NAME`."""
+    """Return the login settings. A variable `NAME_FILE` points to a file that holds the value of `NAME`."""
     logins = client_named(client).image_logins if client in CLIENTS else {}
-    of_servers = [(each, values_of(each)) for each in servers]
-    values = ChainMap(*(its for _, its in of_servers))
+    values_by_server = [(each, values_of(each)) for each in servers]
+    values = ChainMap(*(server_values for _, server_values in values_by_server))
 
     def value_of(names: str) -> str:
         for name in names.split():
             if values.get(name):
                 return values[name]
-            for container, its in of_servers:
-                if f"{name}_FILE" in its:
-                    return engine.text(container, its[f"{name}_FILE"]).rstrip("\r\n")
+            for container, server_values in values_by_server:
+                if f"{name}_FILE" in server_values:
+                    return engine.text(container, server_values[f"{name}_FILE"]).rstrip("\r\n")
         return ""
 
     login = {setting: value for setting, names in logins.items() if (value := value_of(names))}
@@ -55,7 +57,7 @@ def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[
 
 
 def values_of(container: Container) -> dict[str, str]:
-    """The container's variables, and the flags of its command."""
+    """Return the container's environment variables and command-line flags."""
     values = container.variables
     for flag, value in {**flags_of(container.command), **flags_of(_words(values.get("REDIS_ARGS", "")))}.items():
         if not value.startswith("$("):  # only the container's shell knows the output of a command
@@ -64,7 +66,7 @@ def values_of(container: Container) -> dict[str, str]:
 
 
 def flags_of(words: Sequence[str]) -> Mapping[str, str]:
-    """The options in a command, also inside `sh -c`. All get two dashes, and PostgreSQL's `-c a=b` is `--a=b`."""
+    """Parse a command's flags, even inside `sh -c`. All get two dashes, and PostgreSQL's `-c a=b` becomes `--a=b`."""
     if len(words) > 2 and words[-3].endswith("sh") and re.fullmatch(r"-\w*c", words[-2]):
         words = _words(words[-1].replace("\\\n", " "))
     flags = {}

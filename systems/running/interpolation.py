@@ -1,4 +1,4 @@
-"""Replaces `${NAME}` in the values of a cluster file by environment variables, as a shell does."""
+"""Expands environment variables (`${NAME}`) in the values of a cluster file, as a shell does."""
 
 import re
 from collections.abc import Mapping
@@ -12,15 +12,15 @@ _VARIABLE: Final = re.compile(
 
 
 def interpolated(data: Any, variables: Mapping[str, str]) -> Any:
-    """The data with variables replaced in all its texts. Raises UsageError for one that has no value and no default."""
+    """Expand variables in all nested strings. Raise UsageError for a variable without a value or a default."""
 
-    def value_of(found: re.Match[str]) -> str:
-        name, sign = found["name"], found["sign"]
+    def value_of(match: re.Match[str]) -> str:
+        name, sign = match["name"], match["sign"]
         if name is None:
-            return found[0]
-        is_set = bool(variables.get(name)) if found["colon"] else name in variables
+            return match[0]
+        is_set = bool(variables.get(name)) if match["colon"] else name in variables
         if sign == ("+" if is_set else "-"):
-            return _VARIABLE.sub(value_of, found["word"])
+            return _VARIABLE.sub(value_of, match["word"])
         if not is_set and sign in ("?", None):
             raise UsageError(f"set the environment variable {name}")
         return variables.get(name, "")

@@ -15,12 +15,12 @@ from .engine import Container, Engine
 from .storage import storage_of
 
 SCRATCH: Final = ("/tmp", "/run", "/dev/shm", "/var/run", "/var/tmp", "/var/log", "/var/cache")
-"""A tmpfs in these folders is not taken for the place of data, unless the server's settings say so."""
+"""A tmpfs in these folders is assumed to hold no data, unless the server's settings point to it."""
 _DATA_SETTING: Final = re.compile(r"(?i)(?:data[-_]?(?:dir)?|--dir|store_dir|dbpath|\s-D|\s-sd)[= ]+(/\S*)")
 
 
 def kill_risk(engine: Engine, servers: Mapping[str, Container]) -> Risk | None:
-    """The worst risk of a kill among the servers; None if there is none. Raises UsageError if the engine is silent."""
+    """Return the worst risk of killing any of the servers, or None. Raise UsageError if an engine query fails."""
     running, in_memory = engine.running(), _volumes_in_memory(engine, servers.values())
     return worst(
         Risk(f"{name} {risk.reason}", risk.is_certain)
@@ -32,11 +32,11 @@ def kill_risk(engine: Engine, servers: Mapping[str, Container]) -> Risk | None:
 def risks_of(
     engine: Engine, server: Container, running: Sequence[Container], in_memory: Sequence[str] = ()
 ) -> Iterator[Risk]:
-    """All risks of killing one server. `running` are the engine's containers, and `in_memory` its volumes of tmpfs."""
+    """Yield the risks of killing one server. `running` lists the engine's containers, `in_memory` tmpfs volumes."""
     storage = storage_of(engine, server)
     folders = [*storage.folders, *(engine.resolved(server, folder) for folder in storage.folders)]
-    yield from (Risk(why, is_certain=True) for why in _lost_containers(server, running))
-    yield from (Risk(why, is_certain=True) for why in _lost_files(server, folders, in_memory))
+    yield from (Risk(reason, is_certain=True) for reason in _lost_containers(server, running))
+    yield from (Risk(reason, is_certain=True) for reason in _lost_files(server, folders, in_memory))
     if storage.risk:
         yield storage.risk
     if server.runs:
@@ -47,7 +47,7 @@ def risks_of(
 
 
 def worst(risks: Iterable[Risk | None]) -> Risk | None:
-    """The first risk that is certain, or else the first."""
+    """Return the first certain risk, or else the first risk."""
     return max(filter(None, risks), key=lambda risk: risk.is_certain, default=None)
 
 
@@ -65,18 +65,18 @@ def _lost_containers(server: Container, running: Sequence[Container]) -> Iterato
 
 def _lost_files(server: Container, data: Sequence[str], in_memory: Sequence[str]) -> Iterator[str]:
     settings = " ".join((*server.command, *map("=".join, server.variables.items())))
-    places = [*data, *_DATA_SETTING.findall(settings), server.config["WorkingDir"] or "/"]
+    data_paths = [*data, *_DATA_SETTING.findall(settings), server.config["WorkingDir"] or "/"]
     mounted = [
         each["Destination"] for each in server.mounts if each["Type"] == "tmpfs" or each.get("Name") in in_memory
     ]
     for folder in (*(server.host.get("Tmpfs") or ()), *mounted, "/dev/shm"):
         is_scratch = any(PurePosixPath(folder).is_relative_to(each) for each in SCRATCH)
-        if not is_scratch or any(PurePosixPath(place).is_relative_to(folder) for place in places):
+        if not is_scratch or any(PurePosixPath(path).is_relative_to(folder) for path in data_paths):
             yield f"has {folder} on a tmpfs, which a kill would erase"
 
 
 def _changes(server: Container, running: Sequence[Container]) -> Iterator[str]:
-    """What may be different after the container's next start."""
+    """Describe each thing that may change when the container restarts."""
     for other in running:
         if server.is_called(other.owner("IpcMode")):
             yield f"shares its memory with {other.name}, and a kill would break that sharing"
@@ -95,7 +95,7 @@ def _keeps_address(server: Container, network: Mapping[str, Any], running: Seque
 
 
 def _is_first_free(network: Mapping[str, str], running: Sequence[Container]) -> bool:
-    """Whether all addresses below this one are taken. Docker gives a container that starts the first free one."""
+    """Return whether all lower addresses are taken. Docker assigns a starting container the first free one."""
     own = int(ip_address(network["IPAddress"]))
     size = 1 << (32 - int(network.get("IPPrefixLen") or 24))
     gateway = own - own % size + 1

@@ -1,4 +1,4 @@
-"""Finds the faults that cannot be injected into the networks of containers."""
+"""Finds the network faults that cannot be injected into a cluster's containers."""
 
 from collections.abc import Iterator, Mapping
 
@@ -6,13 +6,13 @@ from .engine import Container
 
 
 def refusals_of(servers: Mapping[str, Container]) -> dict[str, str]:
-    """For each verb whose fault is refused, the reason."""
-    cut = next((f"{name} {why}" for name, each in servers.items() for why in _against_cut(each)), "")
+    """Return the reason for each unavailable fault, keyed by "cut" or "delay"."""
+    cut = next((f"{name} {reason}" for name, each in servers.items() for reason in _against_cut(each)), "")
     if not cut and len(servers) < 2:
         cut = "there is only one server"
-    has_six = [name for name, each in servers.items() if any(":" in address for address in each.addresses)]
-    delay = cut or next((f"{name} has an IPv6 address, and only IPv4 can be delayed" for name in has_six), "")
-    return {verb: why for verb, why in (("cut", cut), ("delay", delay)) if why}
+    with_ipv6 = [name for name, each in servers.items() if any(":" in address for address in each.addresses)]
+    delay = cut or next((f"{name} has an IPv6 address, and only IPv4 can be delayed" for name in with_ipv6), "")
+    return {verb: reason for verb, reason in (("cut", cut), ("delay", delay)) if reason}
 
 
 def _against_cut(server: Container) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""A user's class as the client of a cluster that already runs. The bench adds the run's prefix to every key."""
+"""Wraps a user's class as the client for an existing cluster, and adds the run's prefix to every key."""
 
 import sys
 from contextlib import closing
@@ -42,11 +42,11 @@ class OwnClient(ClusterClient):
         self.system = external(name, name, database, workloads=("register",))
 
     def __reduce__(self) -> tuple[type["OwnClient"], tuple[str, str]]:
-        """Workers make their own object of the class."""
+        """Pickle by name, so that each worker creates its own instance of the user's class."""
         return OwnClient, self._made_from
 
     def watch(self, site: Site) -> Statuses:
-        """A read shows whether the server answers, because a paused server still accepts connections."""
+        """Probe the server with reads, because a paused server still accepts connections."""
         read = Invocation(operation=0, process=0, f="read", key="watched", time=0)
         with closing(self.connect(site)) as connection:
             while True:

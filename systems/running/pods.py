@@ -1,4 +1,4 @@
-"""Asks kubectl for its context, and whether deleted pods would come back. Nothing here changes a pod."""
+"""Queries kubectl for its context, and for whether deleted pods would be recreated. Nothing here changes a pod."""
 
 import json
 import re
@@ -11,9 +11,9 @@ from .engine import SHELL, output_of
 
 
 def pinning_options(recipe: str, directory: Path) -> str:
-    """The options that hold the recipe to its present context and namespace. Raises UsageError."""
-    printed = output_of((*SHELL, f"{recipe} config view --minify --output=json"), "current-context", cwd=directory)
-    contexts = json.loads(printed or "{}").get("contexts")
+    """Return the options that pin the recipe to its current context and namespace. Raises UsageError."""
+    output = output_of((*SHELL, f"{recipe} config view --minify --output=json"), "current-context", cwd=directory)
+    contexts = json.loads(output or "{}").get("contexts")
     if not contexts:  # as inside a pod
         return ""
     options = []
@@ -25,7 +25,7 @@ def pinning_options(recipe: str, directory: Path) -> str:
 
 
 def pod_risk(ways: Mapping[str, tuple[str, str]], directory: Path) -> Risk:
-    """The risk of deleting the pods of nodes with these recipes and targets. Raises UsageError."""
+    """Return the risk of deleting the pods. `ways` maps each node to its recipe and target. Raises UsageError."""
     for node, (recipe, target) in ways.items():
         pod = json.loads(output_of((*SHELL, f"{recipe} get pod {target} --output=json"), cwd=directory))
         if pod.get("kind") == "Pod" and not pod["metadata"].get("ownerReferences"):

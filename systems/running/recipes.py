@@ -1,4 +1,8 @@
-"""The commands that inject faults and undo them: those of common tools, and the user's own."""
+"""The shell commands that inject and undo faults in an existing cluster.
+
+A *verb* names a command, such as `kill` or `start`. A *recipe* is a tool invocation, such as `docker compose -p shop`,
+from which the commands are derived. The user's custom commands (`own`) override them.
+"""
 
 import re
 import shlex
@@ -42,13 +46,14 @@ RECIPES: Final[Mapping[str, Mapping[str, str]]] = {
         "continue": 'kill -s CONT "$(cat {target})"',
     },
 }
-"""`{tool}` is the recipe as the user wrote it, such as `docker compose -p shop`. An empty `start` means that the
-server restarts by itself."""
+"""The command templates of each tool. `{tool}` is the recipe as the user wrote it. An empty `start` means that the
+server restarts automatically.
+"""
 ENGINES: Final = ("docker", "podman")
 CONTAINER: Final = "container"
-"""The placeholder for the container that the engine has named for a node."""
+"""The placeholder for a node's container, once it has been discovered."""
 ENGINE: Final = "engine"
-"""The placeholder for the command that leads to the engine of that container."""
+"""The placeholder for the command that reaches that container's engine."""
 GRACEFUL: Final = "a graceful stop, not a crash: a deleted pod gets SIGTERM, on which a leader may hand over"
 _TOOL: Final = re.compile(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)")
 _OPTION: Final = re.compile(r"(?<!sudo)\s--?\w[\w-]*\s+\S*$")
@@ -58,30 +63,30 @@ _PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")
 
 
 def commands_of(recipe: str, target: str, own: Mapping[str, str]) -> dict[str, str]:
-    """The recipe's commands, with the user's own in their place. Raises UsageError for a fault without its undo."""
+    """Return the recipe's commands, overridden by `own`. Raise UsageError if one is invalid or has no undo."""
     return _with_own(_recipe(recipe, target), own, ())
 
 
 def container_commands(own: Mapping[str, str]) -> dict[str, str]:
-    """The commands for nodes whose engines and containers are known, with the user's own in their place."""
+    """Return the commands for nodes whose engines and containers are known, overridden by `own`."""
     values = {"tool": f"{{{ENGINE}}}", "target": f"{{{CONTAINER}}}"}
     return _with_own({verb: _replaced(text, values) for verb, text in _CONTAINERS.items()}, own, (ENGINE, CONTAINER))
 
 
 def remarks_of(recipe: str, own: Mapping[str, str]) -> dict[str, str]:
-    """For each verb of the recipe whose fault is not what its name says, what the fault is."""
+    """Return an explanation for each verb whose actual effect differs from its name."""
     return {"kill": GRACEFUL} if tool_of(recipe) == "kubectl" and "kill" not in own else {}
 
 
 def tool_of(recipe: str) -> str:
-    """The name of the recipe in RECIPES; "" if there is no recipe."""
+    """Return the recipe's key in RECIPES, or "" for an empty recipe."""
     return _tool(recipe)[1] if recipe else ""
 
 
 def engine_of(recipe: str) -> tuple[str, ...]:
-    """The command for the engine of a recipe for containers, such as `sudo docker`.
+    """Return the engine command of a container recipe, such as `sudo docker`.
 
-    It is empty for other recipes, and for those that go through another program, such as ssh.
+    Return () for other recipes, and for recipes that need a shell or go through another program, such as ssh.
     """
     if tool_of(recipe) not in ENGINES:
         return ()
@@ -94,7 +99,7 @@ def engine_of(recipe: str) -> tuple[str, ...]:
 
 
 def local_engine_of(recipe: str) -> tuple[str, ...]:
-    """As `engine_of`, but also with variables or another user, as in `DOCKER_HOST=… sudo -u ci docker`."""
+    """Like `engine_of`, but also allow variables or another user, as in `DOCKER_HOST=… sudo -u ci docker`."""
     before = re.match(r"(env )?(\w+=[\w./:@-]* )*(sudo( -u [\w-]+| -\w+)* )?", recipe)
     words = before[0].split() if before else []
     engine = engine_of(" ".join(recipe.split()[len(words) :]))
@@ -102,31 +107,33 @@ def local_engine_of(recipe: str) -> tuple[str, ...]:
 
 
 def without_compose(recipe: str) -> str:
-    """The recipe without Compose and its options."""
+    """Return the recipe without `compose` and the options after it."""
     tool = _tool(recipe)
     compose = re.compile(r"[\s-]compose(?!\S)").search(recipe, tool.end(1))
     return recipe[: compose.start()] if compose and tool[1] in ENGINES else recipe
 
 
 def is_compose(recipe: str) -> bool:
-    """Whether the recipe's targets are services, and not containers."""
+    """Return whether the recipe's targets are services rather than containers."""
     return without_compose(recipe) != recipe
 
 
 def names_link(template: str) -> bool:
-    """Whether a command acts on one link, and not on all links of a node."""
+    """Return whether a command acts on one link rather than on all links of a node."""
     return any(name in _OF_LINKS for name in _PLACEHOLDER.findall(template))
 
 
 def filled(template: str, values: Mapping[str, object]) -> str:
-    """The command with these values, quoted for the shell."""
+    """Fill a command's placeholders with shell-quoted values."""
     return _replaced(template, {name: shlex.quote(str(value)) for name, value in values.items()})
 
 
-def _with_own(of_recipe: Mapping[str, str], own: Mapping[str, str], placeholders: tuple[str, ...]) -> dict[str, str]:
+def _with_own(
+    recipe_commands: Mapping[str, str], own: Mapping[str, str], placeholders: tuple[str, ...]
+) -> dict[str, str]:
     if unknown := sorted(own.keys() - VERBS):
         raise UsageError(f"unknown command {unknown[0]!r}: choose from {', '.join(VERBS)}")
-    commands = {**of_recipe, **{verb: text.strip() for verb, text in own.items()}}
+    commands = {**recipe_commands, **{verb: text.strip() for verb, text in own.items()}}
     commands = {verb: text for verb, text in commands.items() if text or verb == "start"}
     if "start" not in commands and "kill" not in own:
         commands.pop("kill", None)  # a pid file does not say how its server is started
@@ -158,7 +165,7 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
 
 
 def _tool(recipe: str) -> re.Match[str]:
-    """The last tool in the recipe, as in `docker exec box systemctl`. The value of a tool's option is no tool."""
+    """Find the last tool in the recipe, such as systemctl in `docker exec box systemctl`. Skip option values."""
     if not (tools := list(_TOOL.finditer(recipe))):
         known = f"docker compose, {', '.join(RECIPES)}"
         raise UsageError(
@@ -169,4 +176,4 @@ def _tool(recipe: str) -> re.Match[str]:
 
 
 def _replaced(template: str, values: Mapping[str, str]) -> str:
-    return _PLACEHOLDER.sub(lambda found: values.get(found[1], found[0]), template)
+    return _PLACEHOLDER.sub(lambda match: values.get(match[1], match[0]), template)

@@ -1,4 +1,4 @@
-"""Tells the servers of a database from proxies and other containers, by the programs that run in them."""
+"""Distinguishes database servers from proxies and other containers by the programs that they run."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -24,12 +24,12 @@ SERVERS: Final = {
     "rabbitmq": r"beam\.smp .*rabbit\S*",
     "zookeeper": r"java .*org\.apache\.zookeeper\.server\S*",
 }
-"""For each client, how the command lines of its servers begin."""
+"""For each client, a regular expression for the start of its servers' command lines."""
 PROXIES: Final = "haproxy|nginx|envoy|traefik|socat|etcd (grpc-proxy|gateway)"
 POOLERS: Final = "pgbouncer|pgpool|pgcat|odyssey|proxysql|maxscale"
 """These may lose the isolation level of a session, or send reads to replicas, so clients do not go through them."""
 LAST_CHOICES: Final = ("mongodb", "redis_cluster")
-"""Chosen only if there is no other database, because release 0.3 chose that other one."""
+"""These are chosen only if there is no other database, for compatibility with release 0.3."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Occupied:
     processes: Sequence[str]
 
     def runs(self, program: str) -> bool:
-        """Whether a command line begins with this regular expression, apart from the program's directory."""
+        """Return whether a command line starts with this regular expression, ignoring the program's directory."""
         return any(re.match(rf"(\S*/)?({program})([\s:]|$)", line) for line in self.processes)
 
     def has_image_of(self, client: str) -> bool:
@@ -49,38 +49,42 @@ class Occupied:
 
 
 def client_for(containers: Sequence[Occupied], choice: str) -> str:
-    """The client of the one database in the containers. Raises UsageError if there is none, or there are several."""
+    """Return the chosen client, or that of the only database. Raise UsageError if there are none or several."""
     if choice:
         return ALIASES.get(choice, choice)
     kinds = {client for client, program in SERVERS.items() if any(each.runs(program) for each in containers)}
     kinds = kinds or {client for client in CLIENTS if any(each.has_image_of(client) for each in containers)}
     if any(each.runs(PATRONI) for each in containers):
-        kinds -= {"etcd", "zookeeper"}  # Patroni keeps its leader there
-    found = sorted(kinds - {*LAST_CHOICES} or kinds)
-    if len(found) != 1:
-        problem = f"found {' and '.join(found)}" if found else f"no container runs one of {', '.join(CLIENTS)}"
-        raise UsageError(f"{problem}: append the client to the file name, as in compose.yaml#{[*found, 'etcd'][0]}")
-    return found[0]
+        kinds -= {"etcd", "zookeeper"}  # Patroni uses them only for leader election.
+    candidates = sorted(kinds - {*LAST_CHOICES} or kinds)
+    if len(candidates) != 1:
+        problem = (
+            f"found {' and '.join(candidates)}" if candidates else f"no container runs one of {', '.join(CLIENTS)}"
+        )
+        raise UsageError(
+            f"{problem}: append the client to the file name, as in compose.yaml#{[*candidates, 'etcd'][0]}"
+        )
+    return candidates[0]
 
 
 def servers_among(containers: Mapping[str, Occupied], client: str) -> list[str]:
-    """The names of the servers. If no container runs a known program, images and ports decide."""
+    """Return the names of the server containers. If none runs a known program, use images and ports instead."""
     if ":" in client:
         raise UsageError(f"the ports of {client} are not known: add `nodes` to x-splitbrain")
     port = client_named(client).port
-    possible = {name: each for name, each in containers.items() if not each.runs(f"{PROXIES}|{POOLERS}")}
-    found = (
+    non_proxies = {name: each for name, each in containers.items() if not each.runs(f"{PROXIES}|{POOLERS}")}
+    servers = (
         [name for name, each in containers.items() if client == "postgres" and each.runs(PATRONI)]
         or [name for name, each in containers.items() if client in SERVERS and each.runs(SERVERS[client])]
-        or [name for name, each in possible.items() if each.has_image_of(client) or port in each.container.published]
+        or [name for name, each in non_proxies.items() if each.has_image_of(client) or port in each.container.published]
     )
-    if not found:
+    if not servers:
         raise UsageError(f"no container runs {client}: start one, or add `nodes` to x-splitbrain")
-    return found
+    return servers
 
 
 def may_be_proxy(occupied: Occupied, port: int) -> bool:
-    """Whether a container that is no server is worth asking. `port` is the usual one of the database."""
+    """Return whether a non-server container may be a proxy. `port` is the database's default port."""
     is_known = occupied.runs(PROXIES)
     return is_known or (
         port in occupied.container.published and not occupied.runs("|".join((POOLERS, *SERVERS.values())))

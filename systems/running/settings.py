@@ -1,4 +1,4 @@
-"""The settings of connections, such as passwords and TLS, from a URL, a file or the environment."""
+"""Connection settings, such as passwords and TLS, from a URL, a file or the environment."""
 
 import os
 import ssl
@@ -37,32 +37,32 @@ FILES: Final = ("password_file", "ca", "cert", "key")
 def settings_of(
     client: ClusterClient, given: Mapping[str, str], directory: Path, others: Sequence[str] = ()
 ) -> dict[str, str]:
-    """The given settings, completed from the environment. Their paths begin at `directory`.
+    """Return the given settings, completed from the environment. Their paths are relative to `directory`.
 
-    Raises UsageError for an unknown name, and suggests a similar one among the settings and `others`.
+    Raise UsageError for an unknown name, suggesting a similar one from the known settings and `others`.
     """
     known = (*COMMON, *client.settings)
-    chosen = {SYNONYMS.get(name, name): value for name, value in given.items() if value}
-    if unknown := sorted(chosen.keys() - known):
-        close = get_close_matches(unknown[0], (*known, *others), 1)
-        hint = f"did you mean {close[0]}?" if close else f"choose from {', '.join(known)}"
+    explicit = {SYNONYMS.get(name, name): value for name, value in given.items() if value}
+    if unknown := sorted(explicit.keys() - known):
+        similar = get_close_matches(unknown[0], (*known, *others), 1)
+        hint = f"did you mean {similar[0]}?" if similar else f"choose from {', '.join(known)}"
         raise UsageError(f"unknown setting {unknown[0]!r}: {hint}")
-    settings = _from_environment(client) | chosen
+    settings = _from_environment(client) | explicit
     for name in settings.keys() & FILES:
-        settings[name] = str((directory if name in chosen else Path.cwd()) / os.path.expanduser(settings[name]))
-    if "password_file" in settings and "password" not in chosen:
+        settings[name] = str((directory if name in explicit else Path.cwd()) / os.path.expanduser(settings[name]))
+    if "password_file" in settings and "password" not in explicit:
         settings["password"] = read_text(Path(settings["password_file"])).rstrip("\r\n")
     settings["tls"] = _tls_mode(client, settings)
     return settings
 
 
 def variables_of(client: ClusterClient, setting: str) -> list[str]:
-    """The environment variables that may have a setting. The first that is set is used."""
+    """Return the environment variables for a setting, in order of precedence."""
     return [f"SPLITBRAIN_{setting.upper()}", *filter(None, [client.variables.get(setting)])]
 
 
 def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext | None:
-    """The context for encrypted connections, or None. Raises UsageError if a file cannot be used."""
+    """Return the TLS context, or None if TLS is off. Raise UsageError if a certificate or key file is unusable."""
     mode = settings.get("tls", "off")
     if mode == "off":
         return None
@@ -84,7 +84,7 @@ def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext | None:
 
 
 def read_text(path: Path) -> str:
-    """The text of a file. Raises UsageError if it cannot be read."""
+    """Read a UTF-8 file. Raise UsageError on failure."""
     try:
         return path.read_text(encoding="utf-8-sig")
     except OSError as error:
@@ -94,21 +94,21 @@ def read_text(path: Path) -> str:
 
 
 def _from_environment(client: ClusterClient) -> dict[str, str]:
-    found = {
+    settings = {
         name: os.environ[variable]
         for name in (*COMMON, *client.settings)
         for variable in reversed(variables_of(client, name))
         if os.environ.get(variable)
     }
-    if ":" in found.get("user", ""):  # as etcdctl takes it
-        found["user"], _, found["password"] = found["user"].partition(":")
-    return found
+    if ":" in settings.get("user", ""):  # etcdctl accepts user:password.
+        settings["user"], _, settings["password"] = settings["user"].partition(":")
+    return settings
 
 
 def _tls_mode(client: ClusterClient, settings: Mapping[str, str]) -> str:
     default = "on" if settings.keys() & {"ca", "cert"} else "prefer" if client.negotiates_tls else "off"
-    given = settings.get("tls", default).lower()
-    mode = TLS_MODES.get(given)
+    requested = settings.get("tls", default).lower()
+    mode = TLS_MODES.get(requested)
     if mode is None or (mode == "prefer" and not client.negotiates_tls):
-        raise UsageError(f"tls cannot be {given!r}: choose off, on, ca or unverified")
-    return "ca" if given == "require" and "ca" in settings else mode  # as libpq does
+        raise UsageError(f"tls cannot be {requested!r}: choose off, on, ca or unverified")
+    return "ca" if requested == "require" and "ca" in settings else mode  # as libpq does

@@ -1,7 +1,7 @@
-"""Finds where the server of a container keeps its data, and whether it starts again with it after a crash.
+"""Finds where a container's server stores its data, and whether the data survives a crash.
 
-Only a known server that the container starts directly is free of doubt: a script may empty a folder, or create a new
-cluster, each time that it runs.
+A kill counts as safe only for a known server that the container starts directly. A startup script might empty a folder
+or create a new cluster each time that it runs.
 """
 
 import posixpath
@@ -33,9 +33,9 @@ _ROLE_SETTINGS: Final = "global/2964"
 
 @dataclass(frozen=True)
 class Storage:
-    """The folders of a server's data as far as they are known, and the risk of a kill if these are on a disk.
+    """A server's known data folders, and the risk that a kill poses even if they are on disk.
 
-    The server has made each of the `witnesses`, so they must be found on a disk.
+    `witnesses` are paths that the server has certainly created. If one is not found on disk, its data may be in memory.
     """
 
     folders: Sequence[str] = ()
@@ -44,22 +44,21 @@ class Storage:
 
 
 def storage_of(engine: Engine, server: Container) -> Storage:
-    """The storage of the server that the container runs."""
     words = _without_entry_point(server)
-    place = next((place for place, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
-    found = Storage() if place is None else _SERVERS[PurePosixPath(words[place]).name](engine, server, words[place:])
+    index = next((index for index, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
+    storage = Storage() if index is None else _SERVERS[PurePosixPath(words[index]).name](engine, server, words[index:])
     settings = " ".join((*server.command, *map("=".join, server.variables.items())))
-    has_choice = re.search(r"\b(if|case) |\|\|", " ".join(server.command))  # a script may found it only once
-    if _NEW_GALERA.search(settings) and not has_choice:
-        return Storage(found.folders, _founds_galera())
-    if place == 0 or (found.risk and found.risk.is_certain and not has_choice):
-        return found
+    is_conditional = re.search(r"\b(if|case) |\|\|", " ".join(server.command))  # A script may bootstrap only once.
+    if _NEW_GALERA.search(settings) and not is_conditional:
+        return Storage(storage.folders, _founds_galera())
+    if index == 0 or (storage.risk and storage.risk.is_certain and not is_conditional):
+        return storage
     starter = PurePosixPath(server.command[0]).name
-    return Storage(found.folders, Risk(f"is started by {starter}, which may not keep the data when it runs again"))
+    return Storage(storage.folders, Risk(f"is started by {starter}, which may not keep the data when it runs again"))
 
 
 def _without_entry_point(server: Container) -> list[str]:
-    """The container's command, without an official entry point, and without `sh -c` around a single command."""
+    """Return the container's command, without an official entry point or an `sh -c` around a single command."""
     words = server.command
     script, official = PurePosixPath(words[0]).name, _OFFICIAL.fullmatch(server.config.get("Image", ""))
     is_replaced = any(each["Destination"].endswith((script, "/bin")) for each in server.mounts)
@@ -84,7 +83,7 @@ def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     file = words[1] if len(words) > 1 and not words[1].startswith("-") else ""
     text = engine.text(server, _path(server, file)) if file else ""
     settings = {}
-    for line in (*text.splitlines(), *" ".join(words).split(" --")[1:]):  # each flag is a further line of the file
+    for line in (*text.splitlines(), *" ".join(words).split(" --")[1:]):  # Each flag acts as an extra line of the file.
         name, _, value = line.strip().partition(" ")
         settings[name.lower()] = value.strip("\"' \t")
     folders = [_path(server, settings.get("dir", ""))]
@@ -117,7 +116,7 @@ def _etcd(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
 def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     values = values_of(server)
     folder = _path(server, values.get("--data_directory") or values.get("--D") or values.get("PGDATA", ""))
-    try:  # each unlogged table has such a file, which replaces it after a crash
+    try:  # Each unlogged table has an `_init` file, which replaces it after a crash.
         unlogged = engine.ask(
             "exec", server.id, "find", "-L", f"{folder}/base", f"{folder}/pg_tblspc", "-name", "*_init"
         )
@@ -130,17 +129,17 @@ def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storag
 
 
 def _early_commits(engine: Engine, server: Container, program: str, folder: str) -> Risk | None:
-    """The risk if PostgreSQL answers a commit before it has written it: by a flag, by its files, or for some role."""
+    """Return a risk if `synchronous_commit` is unknown, or is turned off by a flag, a file or a role's settings."""
     flags = {name[2:].replace("-", "_"): value for name, value in values_of(server).items() if name.startswith("--")}
     files = ["-D", _path(server, flags.get("D", folder))]
     files += [f"--config_file={flags['config_file']}"] if "config_file" in flags else []
     try:
-        of_files = engine.ask("exec", server.id, program, "-C", "synchronous_commit", *files)
-        of_roles = engine.ask("exec", server.id, "cat", f"{folder}/{_ROLE_SETTINGS}")
+        file_setting = engine.ask("exec", server.id, program, "-C", "synchronous_commit", *files)
+        role_settings = engine.ask("exec", server.id, "cat", f"{folder}/{_ROLE_SETTINGS}")
     except UsageError:
         return Risk("does not report its synchronous_commit setting, so a kill may lose its newest commits")
-    setting = flags.get("synchronous_commit", of_files.decode(errors="replace").strip())
-    if re.search(rb"(?i)synchronous_commit=(off|false|no|0)", f"synchronous_commit={setting}".encode() + of_roles):
+    setting = flags.get("synchronous_commit", file_setting.decode(errors="replace").strip())
+    if re.search(rb"(?i)synchronous_commit=(off|false|no|0)", f"synchronous_commit={setting}".encode() + role_settings):
         return Risk("has synchronous_commit=off, so a kill may lose its newest commits")
     return None
 
@@ -148,10 +147,12 @@ def _early_commits(engine: Engine, server: Container, program: str, folder: str)
 def _mariadb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     files = [word for word in words if word.startswith("--defaults-")]
     try:
-        of_files = engine.ask("exec", server.id, words[0], *files, "--print-defaults").decode(errors="replace").split()
+        file_options = (
+            engine.ask("exec", server.id, words[0], *files, "--print-defaults").decode(errors="replace").split()
+        )
     except UsageError:
         return Storage((), Risk("does not report its settings, so it may not start again after a kill"))
-    options = [*of_files, *words]
+    options = [*file_options, *words]
     folders = [flags_of(options).get("--datadir", "/var/lib/mysql")]
     if _NEW_GALERA.search(" ".join(options)):
         return Storage(folders, _founds_galera())

@@ -4,45 +4,45 @@ from ..node import Message
 
 
 class Segment(Message, frozen=True):
-    """Base of all that belongs to a connection. `connection` is what both of its ends call it."""
+    """The base class of TCP segments. `connection` is an id that both ends share."""
 
     connection: str
 
 
 class Syn(Segment, frozen=True):
-    """Somebody wants to be connected to a port."""
+    """A request to connect to a port."""
 
     port: int
     source: int
-    """The port that it comes from."""
+    """The source port."""
 
 
 class SynAck(Segment, frozen=True):
-    """Somebody listens there: the connection stands."""
+    """The connection is established."""
 
 
 class Data(Segment, frozen=True):
-    """All that was written until the writer waited."""
+    """The bytes that a writer sent before it next yielded."""
 
     data: bytes
 
 
 class WindowUpdate(Segment, frozen=True):
-    """So many bytes were read: as many more may be written."""
+    """The receiver has read `size` bytes, so the sender may write that many more."""
 
     size: int
 
 
 class Fin(Segment, frozen=True):
-    """Nothing more will be written."""
+    """The sender has finished writing."""
 
 
 class Rst(Segment, frozen=True):
-    """There is no such connection, or no longer."""
+    """The connection does not exist, or was reset."""
 
 
 class Datagram(Message, frozen=True):
-    """What UDP sends: it is lost where a connection would wait."""
+    """A UDP datagram. A network fault that would delay TCP data drops it."""
 
     port: int
     source: int
@@ -50,11 +50,11 @@ class Datagram(Message, frozen=True):
 
 
 class Unreachable(Datagram, frozen=True):
-    """Nobody has the port to which a datagram was sent. `port` is the one that it came from."""
+    """A datagram's destination port is closed. `port` is that datagram's source port."""
 
 
 def after_loss(message: Message) -> Message:
-    """What arrives in place of a message that was lost with its sender's machine: the end of its connection.
+    """Return the replacement for a message that was lost with its sender's machine: a TCP segment becomes a reset.
 
     A clean end of file would tell the peer that it has read everything.
     """
@@ -62,7 +62,7 @@ def after_loss(message: Message) -> Message:
 
 
 def refusal(message: Message) -> Message | None:
-    """What a machine answers to a message for a connection, or a port, that nobody has there."""
+    """Return a host's response to a message for an unknown connection or a closed port, or None if it sends none."""
     if isinstance(message, Syn | SynAck | Data):
         return Rst(message.connection)
     if type(message) is Datagram:

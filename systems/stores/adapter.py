@@ -38,7 +38,7 @@ class StoreAdapter(Database):
     writes_to: str
     after_start: Callable[[Site], object] | None
 
-    # A backup may take its first connection for the primary's. The bench sees without one that a server listens.
+    # A backup may mistake a probe for the primary's connection. Splitbrain detects a listening port without one.
     _probes_internal_ports = False
 
     def prepare(self, site: Site) -> None:
@@ -59,8 +59,8 @@ class StoreAdapter(Database):
         if isinstance(command, str):
             line = Fields(self.settings, site, quotes_paths=True, join=joining).fill(command)
         else:
-            given = command(site)
-            line = given if isinstance(given, str) else shlex.join(map(str, given))
+            result = command(site)
+            line = result if isinstance(result, str) else shlex.join(map(str, result))
         if not any(isinstance(each, str) and "{join}" in each for each in (command, *self.env.values())):
             line += f" {joining}"
         program, *arguments = words_of(line, self.settings.here)
@@ -97,7 +97,7 @@ class StoreAdapter(Database):
         return channel(self.client, self.settings, site, subject or site)
 
     def _join_arguments(self, site: Site, *, quotes_paths: bool = False) -> str:
-        """A restarted server is a member already, and must start even while the first server is down."""
+        """Return the bootstrap or join arguments. A restart has none: it must work while the first server is down."""
         if site.is_restart:
             return ""
         is_first = site.servers(site.group)[0].name == site.name
@@ -110,7 +110,7 @@ class StoreAdapter(Database):
 
 
 class StoreAdapterWithRoles(StoreAdapter):
-    """A class of its own, because the bench polls every adapter that has the method `role`."""
+    """A separate class, because Splitbrain polls every adapter that defines `role`."""
 
     def role(self, site: Site) -> str:
         with closing(self._channel(site)) as channel:

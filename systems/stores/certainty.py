@@ -72,7 +72,7 @@ def _is_definite(pattern: Pattern, response: Response) -> bool:
 
 
 def _of_rejection(protocol: StoreProtocol, response: Response) -> Certainty:
-    """A rejection usually goes on to name the leader, so its phrase need not be the whole response."""
+    """A rejection usually also names the leader, so its phrase need not be the whole response."""
     patterns = matching(protocol.not_leader, response)
     phrases = [each for each in patterns if isinstance(each, str) and not is_whole_response(each, response)]
     if not phrases or phrases != patterns:

@@ -48,8 +48,8 @@ class StoreClient:
         arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
         match "write" if op.f == "put" else op.f, op.input:
             case "read", _:
-                found = self.call("read", arguments)
-                return None if found is None else from_store(str(found))
+                stored = self.call("read", arguments)
+                return None if stored is None else from_store(str(stored))
             case "get", _:
                 return str(from_store(str(self.call("read", arguments) or "")))
             case "write", value:
@@ -101,7 +101,7 @@ class StoreClient:
                 self.store_exchanges.append(channel.exchange)
 
     def _create(self, arguments: Arguments) -> Result:
-        """A compare-and-set that expects a missing key. Without a request for that, a read can show that it fails."""
+        """Run a compare-and-set that expects a missing key. Without `create`, a read can still show that it fails."""
         if "create" in self._kinds:
             return self.call("create", arguments)
         if self.call("read", arguments) is None:

@@ -1,4 +1,4 @@
-"""The command-line client of a declared store, and the words of command lines."""
+"""The command-line client of a declared store, and command-line splitting."""
 
 import shlex
 from dataclasses import dataclass

@@ -95,9 +95,9 @@ def store(
         mode: As for `external`.
     """
     source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()
-    for argument, given in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
-        if not isinstance(given, Mapping):
-            raise UsageError(f"store(): {argument} is {given!r:.80}: pass a dictionary")
+    for argument, value in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
+        if not isinstance(value, Mapping):
+            raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     kinds = _kinds_of(client)
     adapter = (StoreAdapterWithRoles if "status" in kinds else StoreAdapter)(
         command=_commands_by_group(command, groups),
@@ -134,7 +134,7 @@ def store(
         defaults={"timeout": TIMEOUT_NS, **defaults} if isinstance(client, Process) else defaults,
         mode=mode,
     )
-    # `external` takes a lone primary or gateway for part of an application, whose runs rarely have partitions.
+    # `external` treats a lone primary or gateway as part of an application, whose runs rarely have partitions.
     return replace(system, fault_model=replace(system.fault_model, application=False))
 
 
@@ -150,8 +150,8 @@ def _kinds_of(client: object) -> list[Kind]:
     return kinds
 
 
-def _workloads(given: Sequence[str | NamedWorkload], kinds: Sequence[Kind]) -> list[str | NamedWorkload]:
-    first = [given] if isinstance(given, str) else [*given]
+def _workloads(requested: Sequence[str | NamedWorkload], kinds: Sequence[Kind]) -> list[str | NamedWorkload]:
+    first = [requested] if isinstance(requested, str) else [*requested]
     needs = {"register": "cas", "kv": "append", "read_write": "write"}
     return [*first, *(workload for workload, kind in needs.items() if kind in kinds and workload not in first)]
 
@@ -175,7 +175,7 @@ def _starting_in_turn(groups: Mapping[str, Group]) -> dict[str, Group]:
 
 
 def _programs(commands: Iterable[CommandLine], here: Path) -> dict[str, Program]:
-    """The programs that `--binary` can replace. None is asked for its version, because it might start serving."""
+    """Return the programs that `--binary` can replace. Skip version queries, which might start a server."""
     paths = sorted({words_of(each, here)[0] for each in commands if isinstance(each, str)})
     names = [Path(path).name for path in paths]
     programs = {}
@@ -207,23 +207,25 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
             raise UsageError(f"store(): the field {name} is {function!r:.80}: pass a function, as in lambda site: …")
     if not isinstance(settings.peer, str):
         raise UsageError("store(): peer must be a string: compute its parts with `fields`")
-    of_peer = (*OF_ONE_SERVER, *settings.custom, *options)
-    of_server = (*of_peer, *OF_OTHER_SERVERS, *groups)
-    require_known_fields("peer", settings.peer, of_peer)
-    require_known_fields("bootstrap", adapter.bootstrap, of_server)
-    require_known_fields("join", adapter.join, of_server)
+    peer_fields = (*OF_ONE_SERVER, *settings.custom, *options)
+    server_fields = (*peer_fields, *OF_OTHER_SERVERS, *groups)
+    require_known_fields("peer", settings.peer, peer_fields)
+    require_known_fields("bootstrap", adapter.bootstrap, server_fields)
+    require_known_fields("join", adapter.join, server_fields)
     for command in adapter.command.values():
-        require_known_fields("command", command, (*of_server, "join"))
+        require_known_fields("command", command, (*server_fields, "join"))
     for name, text in adapter.env.items():
-        require_known_fields(f"env[{name!r}]", text, (*of_server, "join"))
+        require_known_fields(f"env[{name!r}]", text, (*server_fields, "join"))
     for name, text in adapter.files.items():
-        require_known_fields("a name in files", name, [each for each in of_peer if each not in ("here", "directory")])
-        require_known_fields(f"files[{name!r}]", text, of_server)
+        require_known_fields(
+            "a name in files", name, [each for each in peer_fields if each not in ("here", "directory")]
+        )
+        require_known_fields(f"files[{name!r}]", text, server_fields)
         if Path(name).is_absolute() or ".." in Path(name).parts:
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
     if isinstance(adapter.client, Process):
-        require_known_fields("the client's command", adapter.client.command, (*of_server, "client"))
+        require_known_fields("the client's command", adapter.client.command, (*server_fields, "client"))
         words_of(adapter.client.command, settings.here)
     if isinstance(adapter.client, StoreProtocol):
         for name, template in (*adapter.client.templates.items(), *getattr(adapter.client, "headers", {}).items()):
-            require_known_fields(name, template, (*Arguments._fields, *of_server))
+            require_known_fields(name, template, (*Arguments._fields, *server_fields))

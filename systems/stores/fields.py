@@ -84,7 +84,7 @@ class Fields:
 
 
 def require_known_fields(argument: str, template: object, known: Collection[str]) -> None:
-    """Raises UsageError unless the template is a function, or a string with only these fields."""
+    """Raise UsageError unless the template is a function, or a string with only the `known` fields."""
     if callable(template):
         return
     if not isinstance(template, str):
@@ -106,4 +106,4 @@ def _format_string(template: str) -> str:
     """
     if "{{" in template:
         return template
-    return _FIELD_OR_BRACE.sub(lambda found: found[1] or found[0] * 2, template)
+    return _FIELD_OR_BRACE.sub(lambda match: match[1] or match[0] * 2, template)

@@ -34,7 +34,7 @@ class Http(TcpProtocol):
         return _HttpCodec({"Host": endpoint, **closing, **self.headers}, fill)
 
     def is_rejection(self, response: Response, names_other_server: Callable[[], object]) -> bool:
-        """A 302 to the same server may lead to the result of a request that was carried out, as a 303 does."""
+        """A 301 or 302 counts only if it names another server. Otherwise it may point to a result, as a 303 does."""
         if response.status in (307, 308) or (response.status in (301, 302) and names_other_server()):
             return True
         return super().is_rejection(response, names_other_server)
@@ -44,7 +44,7 @@ class Http(TcpProtocol):
         return is_explicit or super().is_plain_acknowledgement(response)
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
-        """After 202 Accepted, the write may be carried out later, or never (RFC 9110, section 15.3.3)."""
+        """After 202 Accepted, the write may be applied later, or never (RFC 9110, section 15.3.3)."""
         if response.status == HTTPStatus.ACCEPTED and self.ok is None and kind != "join":
             return False
         return super()._is_acknowledged(kind, response)
@@ -102,9 +102,9 @@ class _HttpCodec:
 
 
 def _parts(request: str) -> tuple[str, ...]:
-    if not (found := _REQUEST.fullmatch(request)):
+    if not (match := _REQUEST.fullmatch(request)):
         raise UsageError(f'Http(): {request!r:.80} must begin with a method and a path, as in "GET /kv/{{key}}"')
-    return found.groups()
+    return match.groups()
 
 
 def _content_type(body: str) -> str:

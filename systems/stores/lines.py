@@ -29,7 +29,7 @@ class _LineCodec:
         self._newline = protocol.newline
         self._until = protocol.until
         self._greeting = protocol.greeting.encode()
-        """The end of the greeting, until it has arrived."""
+        """The text that ends the server's greeting. It is cleared once it has arrived."""
         self._unread = b""
 
     @property
@@ -53,8 +53,8 @@ class _LineCodec:
             content, end, rest = self._unread.partition(self._until.encode())
             if not end:
                 return None
-        elif found := self._until.search(self._unread.decode("latin-1")):  # one character for each byte
-            content, rest = self._unread[: found.end()], self._unread[found.end() :]
+        elif match := self._until.search(self._unread.decode("latin-1")):  # one character for each byte
+            content, rest = self._unread[: match.end()], self._unread[match.end() :]
         else:
             return None
         self._unread = rest

@@ -30,6 +30,6 @@ class Process(StoreProtocol):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        for name, given in {"command": self.command, "marker": self.marker}.items():
-            if not isinstance(given, str) or not given.strip():
-                raise UsageError(f"Process(): {name} is {given!r:.80}: pass a non-empty string")
+        for name, value in {"command": self.command, "marker": self.marker}.items():
+            if not isinstance(value, str) or not value.strip():
+                raise UsageError(f"Process(): {name} is {value!r:.80}: pass a non-empty string")

@@ -1,4 +1,4 @@
-"""What all ready-made clients share: the requests of a store, and the meaning of its responses. No I/O."""
+"""The base of the built-in store clients: request templates and response interpretation. No I/O."""
 
 import re
 from abc import ABC, abstractmethod
@@ -45,7 +45,7 @@ class Codec(Protocol):
     def encode(self, request: str) -> bytes: ...
 
     def decode(self, data: bytes) -> Response | None:
-        """The response, once it is complete. Empty `data` ends the stream. Raises ValueError for malformed data."""
+        """Return the response once it is complete. Empty `data` means EOF. Raise ValueError for malformed data."""
 
     @property
     def is_reusable(self) -> bool:
@@ -54,7 +54,7 @@ class Codec(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class StoreProtocol:
-    """The base of `Http`, `Redis`, `Lines` and `Command`. docs/reference/stores.md explains the fields."""
+    """The base of `Http`, `Redis`, `Lines`, `Command` and `Process`. docs/reference/stores.md explains the fields."""
 
     write: Template
     read: Template
@@ -77,11 +77,13 @@ class StoreProtocol:
     def __post_init__(self) -> None:
         name = type(self).__name__
         for field in ("ok", "missing", "not_leader", "mismatch", "unknown", "leader"):
-            given = getattr(self, field)
-            if not is_pattern(given) and (field, given) != ("ok", None):
-                raise UsageError(f"{name}(): {field} is {given!r:.80}: pass a status, a phrase, a function or a tuple")
-            if isinstance(given, int) and not self.has_status_codes:
-                raise UsageError(f'{name}(): this protocol has no status codes: pass the phrase {field}="{given}"')
+            pattern = getattr(self, field)
+            if not is_pattern(pattern) and (field, pattern) != ("ok", None):
+                raise UsageError(
+                    f"{name}(): {field} is {pattern!r:.80}: pass a status, a phrase, a function or a tuple"
+                )
+            if isinstance(pattern, int) and not self.has_status_codes:
+                raise UsageError(f'{name}(): this protocol has no status codes: pass the phrase {field}="{pattern}"')
         if not (isinstance(self.value, str | re.Pattern | None) or callable(self.value)):
             raise UsageError(f'{name}(): value is {self.value!r:.80}: pass a JSON path, or a phrase with "{{value}}"')
         if self.cas and self.mismatch == ():
@@ -109,7 +111,7 @@ class StoreProtocol:
         return "not_leader" if self.is_rejection(response, names_other_server) else self._meaning(kind, response)
 
     def result(self, kind: Kind, response: Response) -> Result:
-        """The result in a response that is no rejection. Raises UnrecognizedError."""
+        """Return the result of a response that is not a rejection. Raises UnrecognizedError."""
         if kind == "status":
             return matches(self.leader, response)
         match self._meaning(kind, response):
@@ -190,7 +192,7 @@ class TcpProtocol(StoreProtocol, ABC):
 
     @abstractmethod
     def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:
-        """The codec for a new connection. `fill` replaces the fields of the current request in a template."""
+        """Return a codec for a new connection. `fill` substitutes the current request's fields in a template."""
 
 
 _NEEDED_FIELDS: Final[dict[Kind, tuple[str, ...]]] = {

@@ -72,7 +72,7 @@ class _RedisCodec:
 
 
 def _reply(stream: BytesIO) -> object:
-    """A string, None or a list. Raises EOFError if the reply is incomplete, and ValueError if it is malformed."""
+    """Parse a reply as a string, None or a list. Raise EOFError if it is incomplete, ValueError if malformed."""
     line = stream.readline()
     if not line.endswith(b"\n"):
         raise EOFError

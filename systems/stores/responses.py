@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 LONGEST_QUOTE: Final = 160
 _WRONG_SHAPE: Final = (LookupError, ValueError, TypeError)
-"""What a function such as `lambda r: r.json()["value"]` raises for a response of another kind."""
+"""The errors that a function such as `lambda r: r.json()["value"]` raises for a response of a different shape."""
 _NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
 _FAILURE: Final = re.compile(
     r"\b(err|no\b|not|cannot|unable|invalid|unknown|unavailable)"
@@ -76,7 +76,7 @@ def matches(pattern: Pattern, response: Response) -> bool:
 def matching(pattern: Pattern, response: Response) -> list[Pattern]:
     """Return the alternatives of the pattern that match."""
     if isinstance(pattern, tuple | list):
-        return [found for each in pattern for found in matching(each, response)]
+        return [alternative for each in pattern for alternative in matching(each, response)]
     return [pattern] if matches(pattern, response) else []
 
 
@@ -103,7 +103,7 @@ def failure_words(text: str) -> set[str]:
 
     Such a word can make an outcome unknown. Its absence proves nothing (see certainty.py), so do not extend the list.
     """
-    return {found[0].lower() for found in _FAILURE.finditer(_NO_ERROR.sub("", text))}
+    return {match[0].lower() for match in _FAILURE.finditer(_NO_ERROR.sub("", text))}
 
 
 def is_readable(text: str) -> bool:
@@ -112,12 +112,12 @@ def is_readable(text: str) -> bool:
 
 
 def extract(extractor: Extractor, response: Response) -> str:
-    """The value in a response, by a phrase such as `VALUE {value}` or a JSON path such as `kvs.0.value`; "" if none."""
+    """Extract a value with a phrase such as `VALUE {value}` or a JSON path such as `kvs.0.value`, or return ""."""
     if isinstance(extractor, str) and "{value}" in extractor:
         extractor = phrase_expression(extractor)
     if isinstance(extractor, re.Pattern):
-        found = extractor.search(response.text)
-        return found[found.lastindex or 0] if found else ""
+        match = extractor.search(response.text)
+        return match[match.lastindex or 0] if match else ""
     try:
         value = _at_path(response.json(), extractor) if isinstance(extractor, str) else extractor(response)
     except _WRONG_SHAPE:
@@ -137,7 +137,10 @@ def quoted(text: str) -> str:
 
 @lru_cache(256)
 def phrase_expression(phrase: str) -> re.Pattern[str]:
-    """Matches whole words in any case, so `OK 1` is not found in `OK 12`. Spaces after `:` and `,` do not matter."""
+    """Compile a phrase to match whole words, ignoring case and any spaces after `:` and `,`.
+
+    For example, `OK 1` is not found in `OK 12`.
+    """
     expression = re.sub(r"([:,])(\\ )*", r"\1\\s*", re.escape(phrase))
     expression = expression.replace(r"\{key\}", r"\w+")
     expression = expression.replace(r"\{value\}", r"(\S*)" if phrase.endswith("{value}") else "(.*?)")
