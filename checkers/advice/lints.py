@@ -83,10 +83,12 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
 
     Of a read it does not matter, nor of a request that was never sent.
     """
+    if FAIL not in columns.outcomes:
+        return
     doubtful, reads = _doubtful(columns), _reads(columns)
     rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
     took: dict[int, list[int]] = {OK: [], FAIL: []}
-    for f, outcome, error, invoked, completed in rows if FAIL in columns.outcomes else ():
+    for f, outcome, error, invoked, completed in rows:
         is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(NOTHING_SENT))
         if outcome in took and error not in doubtful and completed != NO_TIME and not is_harmless:
             took[outcome].append(completed - invoked)

@@ -180,11 +180,12 @@ def _searched(
     objects: dict[Value, list[Operation]] = {}
     for operation in operations:
         objects.setdefault(model.partition(operation), []).append(operation)
-    for key, own in objects.items() if len(objects) > 1 else ():
-        found = interleave(model, own, links, deadline, configurations // len(objects))
-        if found.order is None and not found.reason:
-            what = f"the operations{on_key(key)} alone have no sequential order"
-            return Sequential(Validity.INVALID, what, operations=_indexes(own), scope="one key")
+    if len(objects) > 1:
+        for key, own in objects.items():
+            found = interleave(model, own, links, deadline, configurations // len(objects))
+            if found.order is None and not found.reason:
+                what = f"the operations{on_key(key)} alone have no sequential order"
+                return Sequential(Validity.INVALID, what, operations=_indexes(own), scope="one key")
     found = interleave(model, operations, links, deadline, configurations)
     if found.order is None:
         if found.reason:

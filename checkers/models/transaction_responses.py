@@ -16,7 +16,9 @@ def invented(request: Value, answer: Value) -> str:
     if not isinstance(request, tuple) or not isinstance(answer, tuple) or answer == request:
         return ""
     asked = {*map(_plain, request)} - {None}
-    for step in answer if asked else ():
+    if not asked:
+        return ""
+    for step in answer:
         found = _plain(step)
         if found is None or asked.isdisjoint({found, (*found[:2], str(None))}):
             return f"the response contains the step {format_model_value(step)}, which was not requested"

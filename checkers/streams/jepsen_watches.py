@@ -62,7 +62,9 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
 
 
 def _logged(output: Value) -> tuple[Value, ...] | None:
-    for pair in output if isinstance(output, tuple) else ():
+    if not isinstance(output, tuple):
+        return None
+    for pair in output:
         if isinstance(pair, tuple) and pair[:1] == ("log",) and isinstance(values := pair[-1], tuple):
             return values
     return None

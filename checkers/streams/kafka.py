@@ -149,7 +149,9 @@ class _Consumer:
 def _first_offsets(history: History) -> dict[Value, int]:
     offsets: dict[Value, list[int]] = {}
     for operation in history:
-        for name, *rest in _steps(operation) if operation.outcome == "ok" else ():
+        if operation.outcome != "ok":
+            continue
+        for name, *rest in _steps(operation):
             logs = [(rest[0], [rest[1]])] if name == "send" else (rest and rest[0]) or ()
             for log, pairs in logs:
                 offsets.setdefault(log, []).extend(offset for offset, _ in pairs or () if offset is not None)

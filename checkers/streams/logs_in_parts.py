@@ -45,8 +45,9 @@ class _LogInParts:
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
-            for each in of_each_log(operation) if operation.f in FUNCTIONS else ():
-                by_key.setdefault(each.key, []).append(each)
+            if operation.f in FUNCTIONS:
+                for each in of_each_log(operation):
+                    by_key.setdefault(each.key, []).append(each)
         wrong: list[ValueAnomaly] = []
         for operations in by_key.values():
             wrong += offsets_given_twice(operations)
@@ -75,7 +76,9 @@ def of_each_log(operation: Operation) -> Iterator[Operation]:
 
 def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
     """Each log with what belongs to it, None if it is alone."""
-    for each in logs if isinstance(logs, tuple) else ():
+    if not isinstance(logs, tuple):
+        return
+    for each in logs:
         yield (each[0], each[1]) if isinstance(each, tuple) and len(each) == 2 else (each, None)
 
 

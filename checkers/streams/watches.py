@@ -121,7 +121,8 @@ class _Log:
             allowed = (each.input for each in self._compactions if not read.precedes(each))
             kept = max((revision for revision in allowed if isinstance(revision, int)), default=start)
             later = self._revisions[bisect_right(self._revisions, kept) : bisect_left(self._revisions, read.output)]
-            for revision in [start] if kept <= start else later[:1]:
+            falsely_compacted = [start] if kept <= start else later[:1]
+            for revision in falsely_compacted:
                 yield ValueAnomaly(
                     "false compaction", f"{who} was told that revision {revision} was compacted", (read,)
                 )

@@ -75,7 +75,9 @@ class Isolation:
 
         history, given = with_seen_commits(history, given, clock.spent)
         found, verdict = self._decided(history, given, clock)
-        for case in cases(history, given) if verdict.validity is Validity.VALID else ():
+        if verdict.validity is not Validity.VALID:
+            return found, verdict
+        for case in cases(history, given):
             of_case = self._decided(case, transactions_of(case, clock.spent), clock)
             if of_case[1].validity is Validity.VALID:
                 return of_case

@@ -139,7 +139,9 @@ class _Search:
         for k, some in self.unread.items():
             own = reversed(given.writers[versions[k] : versions[k + 1]])
             end = next((writer for writer in own if writer >= 0 and happened[writer]), -1)
-            for t in some if end >= 0 else ():
+            if end < 0:
+                continue
+            for t in some:
                 if t != end:
                     source.append(end)
                     target.append(t)
@@ -246,7 +248,9 @@ def _happened(given: Transactions) -> "array[int]":
     if INFO not in given.outcome:
         return happened
     for k, (first, last) in enumerate(pairwise(given.versions)):
-        for writer in given.writers[first:last] if given.ordered[k] == LIST else ():
+        if given.ordered[k] != LIST:
+            continue
+        for writer in given.writers[first:last]:
             if writer >= 0 and given.outcome[writer] == INFO:
                 happened[writer] = 1
     for kind, k, at in zip(given.kind, given.key, given.place, strict=True):

@@ -148,8 +148,9 @@ class Expansion:
             return steps
         given, keys = [*steps], [step[1] for step in steps]
         places: dict[Value, list[int]] = defaultdict(list)
-        for at, key in enumerate(keys) if len({*keys}) < len(keys) else ():
-            places[key].append(at)
+        if len({*keys}) < len(keys):
+            for at, key in enumerate(keys):
+                places[key].append(at)
         for at in doubtful:
             f, key, found = given[at][:3]
             if key in self.lists and found is None:

@@ -53,7 +53,8 @@ class Registers:
             self.open[given.key[step]].append((t, read.writers))
             self.keys[t].append(given.key[step])
         rivals = sorted({t for group in found.unread for t in group})
-        for t in range(len(given)) if UNORDERED in given.ordered else rivals:
+        relevant = range(len(given)) if UNORDERED in given.ordered else rivals
+        for t in relevant:
             if found.happened[t]:
                 self._look_at(t, slice(given.first[t], given.last[t]))
 
@@ -95,8 +96,10 @@ class Registers:
     @cached_property
     def reported(self) -> list[WriteOrder]:
         """The orders of successive writes that follow from the versions of the database."""
+        if not self.given.revisions:
+            return []
         orders = []
-        for k, writers in self.writers.items() if self.given.revisions else ():
+        for k, writers in self.writers.items():
             groups = defaultdict(list)
             for t, at in writers.items():
                 if (k, at) in self.given.revisions:
@@ -115,8 +118,9 @@ class Registers:
         for (k, writer), readers in self.readers.items():
             writers = self.writers.get(k, ())
             replacing = writers if writer == INITIAL else [t for t in readers if t in writers]
-            for t in readers if replacing else ():
-                later[t] += replacing
+            if replacing:
+                for t in readers:
+                    later[t] += replacing
         edges = Edges(array("i"), array("i"))
         for t in sorted(later):
             targets = sorted({*later[t]} - {t})
@@ -165,7 +169,9 @@ def implied_writes(
                 sessions[t] = bits.get(other, 0) | sessions.get(other, 0)
                 sees |= sessions[t] | (past.get(other, 0) if closed else 0)
             past[t] = sees
-            for read in of_reader.get(t, ()) if sees else ():
+            if not sees:
+                continue
+            for read in of_reader.get(t, ()):
                 missed = sees & writers[read.key] & ~(bits.get(read.writer, 0) | past.get(read.writer, 0))
                 while missed:
                     writer = order[begin + missed.bit_length() - 1]

@@ -102,8 +102,9 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         assembly.end(t, columns.outcome[row], returns[row])
     for t in until_spent(_by_answers(assembly), spent):
         assembly.add(t, read.canonical_steps(t))
-        for key, value, version in read.versions(t) if assembly.outcome[t] == OK else ():
-            assembly.give(key, value, version)
+        if assembly.outcome[t] == OK:
+            for key, value, version in read.versions(t):
+                assembly.give(key, value, version)
     if not history.is_whole:  # the operations of a part keep their numbers
         rows = [each.index for each in history.at(rows)]
     given = assembly.transactions(read.steps.__getitem__, rows)

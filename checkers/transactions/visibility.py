@@ -102,7 +102,8 @@ class Visibility:
         while before >= 0 and rank[before] >= least:
             found.append(before)
             before = -1 if self.closed else self.previous[before]
-        for step in range(given.first[t], given.last[t]) if given.outcome[t] == OK else ():
+        acknowledged_steps = range(given.first[t], given.last[t]) if given.outcome[t] == OK else ()
+        for step in acknowledged_steps:
             k, at = given.key[step], given.place[step]
             if given.kind[step] != READ or at <= 0:
                 continue
