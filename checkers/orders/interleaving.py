@@ -145,6 +145,10 @@ class _Search:
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
             if possible and not (self.needs and self.needs.takes_away(now, number)):
                 yield self.after(now, number), (number, order)
+            process = self.process[number]
+            if self.operations[number].outcome == "info" and number + 1 < self.ends[process]:
+                # It may have had no effect, so it must not block the later operations of its process.
+                yield (*now[:process], number + 1, *now[process + 1 :]), order
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
         return number not in self.before or all(now[self.process[each]] > each for each in self.before[number])

@@ -192,3 +192,11 @@ def test_values_are_told_apart() -> None:
     assert canonical(True) != canonical(1)
     history = of((0, "write", "x", 1, None), (1, "read", "x", None, True))
     assert sequential(register()).check(history, Budget()).validity is Validity.INVALID
+
+
+@pytest.mark.parametrize(("outcome", "expected"), [("info", Validity.VALID), ("ok", Validity.INVALID)])
+def test_a_process_may_retry_an_acquire_that_timed_out(outcome: str, expected: Validity) -> None:
+    first, retry = of((0, "acquire", None, None, None), (0, "acquire", None, None, None))
+    if outcome == "info":
+        first = replace(first, outcome="info", return_=None, completed=None)
+    assert sequential(mutex()).check(History((first, retry)), Budget()).validity is expected
