@@ -110,6 +110,8 @@ def observes(operation: Operation, mutator: Operation) -> bool:
         if other in WRITES and any(same(key, on) for key in appended):
             return True
         values = [value for name, key, value in found if name in READS and same(key, on)]
+        if other in WRITES and new in (None, ()) and any(value in (None, ()) for value in values):
+            return True  # Null and the empty list are the same value.
         elements = [each for value in values if isinstance(value, tuple) for each in value]
         # A list may have been written whole, and added to since.
         if any(same(each, new) for each in (*values, *elements)) or (elements and other in WRITES):
