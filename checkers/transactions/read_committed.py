@@ -88,7 +88,11 @@ def last_reads(transactions: Iterable[Operation]) -> tuple[Finals, list[str]]:
             continue
         if asked:
             found = {canonical(key): value for f, key, value in steps(operation.output) if f == "read"}
-            finals |= {(server, key): (operation, found[canonical(key)]) for key, server in asked}
+            for key, server in asked:
+                if canonical(key) in found:
+                    finals[server, key] = operation, found[canonical(key)]
+                else:
+                    unanswered.add(format_model_value(server))
     return finals, sorted(unanswered)
 
 

@@ -124,3 +124,9 @@ def test_what_commits_at_once_is_always_read_committed() -> None:
                 past.append(state)
         judged = verdict(*steps, last(50, **{key: state.get(key) for key in "xyz"}))
         assert judged[0] is Validity.VALID, (seed, judged)
+
+
+def test_a_final_read_that_omits_a_key_is_inconclusive() -> None:
+    incomplete = txn(9, 2, (r("x", "s1"), r("y", "s1")), (r("x", 1),))
+    reason = '"s1" did not respond to the final reads'
+    assert verdict(txn(0, 0, (w("x", 1), w("y", 1))), incomplete) == (Validity.UNKNOWN, reason)
