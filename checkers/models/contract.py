@@ -1,6 +1,6 @@
 """Explains what is wrong with a user's own model, after a check with it has failed with an exception."""
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from inspect import signature
 from typing import Final
@@ -42,6 +42,8 @@ def _wrong(steps: object) -> str:
     if not isinstance(steps, Sequence) or not all(isinstance(step, tuple) and len(step) == 2 for step in steps):
         return FORM
     for _, state in steps:
-        if not isinstance(state, Hashable):
+        try:
+            hash(state)
+        except TypeError:
             return "states must be hashable: use tuples and frozensets"
     return ""

@@ -135,6 +135,7 @@ def test_a_wrong_argument_is_told_what_to_write(call: str) -> None:
         (lambda state, operation: (None, state), r"returned \(None, None\) for write\(1\): return a tuple of .* pairs"),
         (lambda state, operation: None, "returned None for"),
         (lambda state, operation: ((None, [1]),), "states must be hashable"),
+        (lambda state, operation: ((None, ([1],)),), "states must be hashable"),
         (
             lambda state, given, output: (True, state),
             r"takes \(state, given, output\): it must accept a state and an op",
