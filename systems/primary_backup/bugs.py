@@ -1,6 +1,6 @@
-"""Planted bugs: mistakes that are made in this lab, each one small change to the correct nodes.
+"""Planted bugs: common mistakes in this lab, each a small change to the correct nodes.
 
-A bench that finds none of them is not worth much; how many seeds each one takes is measured (tests/quality).
+The tests in tests/quality measure how many seeds it takes to find each one.
 """
 
 from collections.abc import Callable
@@ -27,7 +27,7 @@ class Nodes:
 
 
 class AnswersFirst(Server):
-    """Answers at once, and tells the backup without waiting for it."""
+    """Responds immediately, without waiting for the backup to accept the forwarded request."""
 
     def replicate(self, ctx: Context, client: str, request: Request) -> None:
         super().replicate(ctx, client, request)
@@ -36,18 +36,18 @@ class AnswersFirst(Server):
 
 
 class ReadsAlone(Server):
-    """Answers reads from its own state, without asking the backup."""
+    """Serves reads from local state, without consulting the backup."""
 
     def replicate(self, ctx: Context, client: str, request: Request) -> None:
         if request.f in READS:
-            self.sequence -= 1  # the backup never hears of it
+            self.sequence -= 1  # reads are not forwarded
             self.answer(ctx, client, request.operation)
         else:
             super().replicate(ctx, client, request)
 
 
 class BackupReads(Server):
-    """Answers reads as backup too."""
+    """Also serves reads as the backup."""
 
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         if self.view.backup == self.me and msg.f in READS:
@@ -57,7 +57,7 @@ class BackupReads(Server):
 
 
 class SpreadsReads(Client):
-    """Asks primary or backup, by chance, when it reads."""
+    """Sends each read to the primary or the backup at random."""
 
     def server(self, ctx: Context, request: Request) -> str | None:
         if request.f in READS and self.view.backup is not None and ctx.random.random() < 0.5:
@@ -66,7 +66,7 @@ class SpreadsReads(Client):
 
 
 class AdvancesUnacknowledged(ViewService):
-    """Takes every view for acknowledged, and its backup for synced, as soon as it is issued."""
+    """Treats every new view as acknowledged, and its backup as synced."""
 
     def issue(self, view: View) -> None:
         super().issue(view)
@@ -74,7 +74,7 @@ class AdvancesUnacknowledged(ViewService):
 
 
 class PromotesIdle(ViewService):
-    """Makes a live server the primary when the members of the view are silent, though it does not hold the state."""
+    """Promotes a server that lacks the state when the view's members stop pinging."""
 
     def next_view(self, pinging: Incarnation) -> View | None:
         view = super().next_view(pinging)
@@ -85,7 +85,7 @@ class PromotesIdle(ViewService):
 
 
 class NoDuplicateTable(Server):
-    """Carries out every request that arrives."""
+    """Executes every request, including duplicates."""
 
     def newest(self, client: str) -> int:
         return -1
@@ -99,7 +99,7 @@ class ForgetfulTransfer(Server):
 
 
 class RepeatedTransfer(Server):
-    """Loads a state that it is sent again, over what it has carried out since."""
+    """Loads a duplicate state transfer, overwriting newer writes."""
 
     def on_Transfer(self, ctx: Context, src: str, msg: Transfer) -> None:
         if self.view.backup == self.me:
@@ -108,14 +108,14 @@ class RepeatedTransfer(Server):
 
 
 class EarlyRepetition(Server):
-    """Answers a repeated request from the duplicate table, whether or not the backup has accepted it."""
+    """Responds to a retry from the duplicate table, even if the backup has not accepted the request."""
 
     def holds(self, client: str, operation: int) -> bool:
         return False
 
 
 class FollowsAnyView(Server):
-    """Follows forwards of any view as soon as it holds a state."""
+    """Executes and accepts requests that were forwarded in an older view."""
 
     def on_Forward(self, ctx: Context, src: str, msg: Forward) -> None:
         if self.view.number > msg.view:
@@ -126,7 +126,7 @@ class FollowsAnyView(Server):
 
 
 class FollowsInAnyOrder(Server):
-    """Follows forwards as they come, and takes those that were overtaken for repetitions."""
+    """Executes forwarded requests in arrival order, and drops overtaken ones as duplicates."""
 
     def follow(self, forward: Forward) -> None:
         if forward.sequence > self.sequence:
@@ -135,7 +135,7 @@ class FollowsInAnyOrder(Server):
 
 
 class SameAfterRestart(Server):
-    """Goes by the same name after a restart, so that nobody notices that its memory is gone."""
+    """Keeps its identity after a restart, so the loss of its state goes undetected."""
 
     def identity(self, ctx: Context) -> Incarnation:
         return Incarnation(ctx.id, 0)
@@ -242,4 +242,4 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
         ),
     )
 }
-"""By name: the nodes of a deployment with the bug, and what it breaks."""
+"""The node classes and the description of each bug, by name."""

@@ -1,4 +1,4 @@
-"""A client: finds the primary, and asks until it is answered."""
+"""The client, which finds the primary and retries until it gets a response."""
 
 from splitbrain.histories.event import Invocation
 
@@ -17,7 +17,7 @@ from .messages import (
 
 
 class Client(ClientNode):
-    """Remembers the view, and asks the view service for a newer one when the primary does not answer."""
+    """Caches the view, and refreshes it when a request is rejected or times out."""
 
     def __init__(self) -> None:
         self.view = NO_VIEW
@@ -50,7 +50,7 @@ class Client(ClientNode):
             self.op = self.request = None
 
     def ask(self, ctx: Context) -> None:
-        """Send the open request, if there is one, to where it belongs, and ask again if no answer comes in time."""
+        """Send the pending request, if any, and set the retry timer."""
         if self.request is None:
             return
         server = self.server(ctx, self.request)
@@ -59,12 +59,12 @@ class Client(ClientNode):
         ctx.set_timer("retry", RETRY_INTERVAL)
 
     def server(self, ctx: Context, request: Request) -> str | None:
-        """The name of the server that is to answer, None if there is none yet."""
+        """Return the server to send the request to, or None if no primary is known yet."""
         return None if self.view.primary is None else self.view.primary.node
 
 
 def request_of(op: Invocation) -> Request:
-    """The operation as a message: a compare-and-set has the input (expected, new), all others one value or none."""
+    """Convert an operation to a request. The input is (expected, new) for `cas`, and otherwise one value or None."""
     if op.f == "cas":
         assert isinstance(op.input, tuple)
         expected, new = op.input
@@ -73,7 +73,7 @@ def request_of(op: Invocation) -> Request:
 
 
 def scalar(value: object) -> Scalar:
-    """The value itself. Raises TypeError if it is not a scalar, which the store does not take."""
+    """Return the value unchanged. Raise TypeError if it is not a scalar."""
     if value is None or isinstance(value, bool | int | float | str):
         return value
     raise TypeError(f"the store takes scalars only, not {value!r}")

@@ -27,14 +27,14 @@ from .view_service import ViewService
 
 @dataclass(frozen=True)
 class Issued:
-    """The current view, and what the view service was told about it."""
+    """The current view, and whether pings have acknowledged it and reported its backup as synced."""
 
     view: View = NO_VIEW
     acknowledged: bool = False
     synced: bool = False
 
     def told(self, ping: Ping) -> "Issued":
-        """The view after a ping, which may acknowledge it, or say that its backup is synced."""
+        """Return the state after a ping, which may acknowledge the view or report that the backup is synced."""
         if ping.view != self.view.number:
             return self
         if ping.server == self.view.primary and not self.acknowledged:
@@ -45,7 +45,7 @@ class Issued:
 
 
 class Views:
-    """The view service keeps the rules by which one view follows another."""
+    """Every view change follows the rules in view_service.py."""
 
     name = "views"
     initial = Issued()
@@ -58,12 +58,16 @@ class Views:
         before, now = state.told(event), node.view
         if now == before.view:
             return before
-        wrong = self.mistake(before, now)
-        return Issued(now) if wrong is None else Broken(f"{described(now)} follows {described(before.view)}, {wrong}")
+        violation = self.mistake(before, now)
+        return (
+            Issued(now)
+            if violation is None
+            else Broken(f"{described(now)} follows {described(before.view)}, {violation}")
+        )
 
     @staticmethod
     def mistake(before: Issued, now: View) -> str | None:
-        """What is wrong with the new view, None if it keeps the rules."""
+        """Describe the rule that the new view violates, or return None."""
         view = before.view
         if now.number != view.number + 1:
             return "but view numbers must be consecutive"
@@ -81,10 +85,10 @@ class Views:
 
 
 class OnePrimary:
-    """At most one server can answer clients on its own authority.
+    """At most one server can respond to clients on its own authority.
 
-    A primary that serves without a backup asks nobody. It may therefore only be followed after it has gone on to the
-    next view itself. One that has a backup may be followed without knowing it: it cannot answer any more.
+    A primary without a backup consults no other server, so it must leave its view before a later primary serves. A
+    primary with a backup may be replaced without knowing it, because the backup then rejects its requests.
     """
 
     name = "one-primary"
@@ -118,7 +122,7 @@ class AcceptedFirst:
     name = "accepted-first"
     events = frozenset((Request, Accept))
     initial = (0, 0)
-    """The number of the newest view in which a primary took a request, and what its backup has accepted in it."""
+    """The newest view in which a primary served with a backup, and the last sequence number accepted in that view."""
 
     def observe(self, state: object, event: object, node: Node, node_id: str) -> object | Broken:
         if not isinstance(node, Server):
@@ -144,7 +148,7 @@ class AcceptedFirst:
 
 @dataclass(frozen=True)
 class Followed:
-    """The state of a backup after it has followed `sequence` requests of the view."""
+    """The state of a backup after it has executed `sequence` requests in the view."""
 
     backup: str = ""
     view: int = 0
@@ -154,7 +158,7 @@ class Followed:
 
 
 class BackupEqual:
-    """When a backup has accepted everything, it holds what its primary holds."""
+    """A backup that has accepted every request has the same state as its primary."""
 
     name = "backup-equal"
     events = frozenset((Transfer, Forward, Transferred, Accept))
@@ -170,11 +174,11 @@ class BackupEqual:
             return state
         if node.store.data == state.data and node.store.replies == state.replies:
             return state
-        mine, followed = contents(node.store.data, node.store.replies), contents(state.data, state.replies)
-        what = min(what for what in {*mine, *followed} if mine.get(what) != followed.get(what))
+        primary, backup = contents(node.store.data, node.store.replies), contents(state.data, state.replies)
+        label = min(label for label in {*primary, *backup} if primary.get(label) != backup.get(label))
         return Broken(
-            f"at sequence number {node.sequence} of {described(node.view)}, {what} is {mine.get(what, 'missing')} "
-            f"at the primary {node_id} and {followed.get(what, 'missing')} at its backup {state.backup}",
+            f"at sequence number {node.sequence} of {described(node.view)}, {label} is {primary.get(label, 'missing')} "
+            f"at the primary {node_id} and {backup.get(label, 'missing')} at its backup {state.backup}",
             "states-differ",
         )
 
@@ -183,7 +187,7 @@ MONITORS: tuple[Monitor, ...] = (Views(), OnePrimary(), AcceptedFirst(), BackupE
 
 
 def contents(data: Mapping[Scalar, Scalar], replies: Mapping[str, Reply]) -> dict[str, str]:
-    """Everything in a store under one roof, as text: the values, and the last reply to each client."""
+    """Return a store's values and last replies as text, keyed by a label for error messages."""
     return {
         **{f"key {key}": repr(value) for key, value in data.items()},
         **{
@@ -194,12 +198,12 @@ def contents(data: Mapping[Scalar, Scalar], replies: Mapping[str, Reply]) -> dic
 
 
 def described(view: View) -> str:
-    """The view in a few words: "view 3 (s1, s2)"."""
+    """Format a view, as in "view 3 (s1, s2)"."""
     return f"view {view.number} ({named(view.primary)}, {named(view.backup)})"
 
 
 def named(server: Incarnation | None) -> str:
-    """The server's name, with the number of its restarts if there were any, "-" for nobody."""
+    """Format a server's name with its restart count, if any. Return "-" for None."""
     if server is None:
         return "-"
     return server.node if server.epoch == 0 else f"{server.node} restarted {server.epoch}×"

@@ -8,23 +8,23 @@ VIEW_SERVICE = "vs"
 """The name of the one node that runs the view service."""
 
 PING_INTERVAL = 25_000_000
-"""How often a server pings the view service, and looks for what it has to send again (nanoseconds)."""
+"""How often a server pings the view service and resends unacknowledged messages (nanoseconds)."""
 
 RETRY_INTERVAL = 100_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 Scalar: TypeAlias = bool | int | float | str | None
 
 
 class Incarnation(Message):
-    """One life of a server. A restarted server has lost its memory: it is somebody else."""
+    """A server name and its restart count. A restarted server has lost its state, so it counts as a new server."""
 
     node: str
     epoch: int
 
 
 class View(Message):
-    """Who is primary and who is backup. The view service numbers its views from 1; number 0 is "none yet"."""
+    """An assignment of the primary and backup roles. Views are numbered from 1, and 0 means that none exists yet."""
 
     number: int
     primary: Incarnation | None
@@ -38,10 +38,10 @@ NO_VIEW = View(0, None, None)
 
 
 class Ping(Message):
-    """A server reports: it goes by view `view`, and `synced` says whether it holds the state of its primary.
+    """A server's heartbeat, with its view number and whether it is `synced` with the primary.
 
-    `heard` is the latest time that it has read on an answer of the view service. It proves that the server was alive
-    at that time, however long the ping was on its way.
+    `heard` echoes the latest timestamp received from the view service. It proves that the server was alive at that
+    time, however long the ping was delayed.
     """
 
     server: Incarnation
@@ -65,7 +65,7 @@ class ViewReply(Message):
 
 
 class Request(Message):
-    """Do `f` on `key`, at most once. `operation` grows with every operation of a client."""
+    """A request to execute `f` on `key` at most once. `operation` increases with each of a client's operations."""
 
     operation: int
     f: str
@@ -75,14 +75,14 @@ class Request(Message):
 
 
 class Reply(Message):
-    """The request was carried out, and gave `output`."""
+    """The result of an executed request."""
 
     operation: int
     output: Scalar
 
 
 class NotPrimary(Message):
-    """The request came to a server that is not the primary, and was not looked at."""
+    """Rejects a request without executing it, because this server is not the primary."""
 
     operation: int
 
@@ -91,7 +91,7 @@ class NotPrimary(Message):
 
 
 class Transfer(Message):
-    """Everything that the primary holds, for a new backup."""
+    """The primary's complete state, sent to a new backup."""
 
     view: View
     data: tuple[tuple[Scalar, Scalar], ...]
@@ -99,13 +99,13 @@ class Transfer(Message):
 
 
 class Transferred(Message):
-    """The backup holds the state."""
+    """Acknowledges a `Transfer`."""
 
     view: int
 
 
 class Forward(Message):
-    """The primary has carried out the `sequence`-th request of this view (counted from 1); the backup is to follow."""
+    """A request that the primary has executed, for the backup to execute too. `sequence` starts at 1 in each view."""
 
     view: int
     sequence: int
@@ -114,13 +114,13 @@ class Forward(Message):
 
 
 class Accept(Message):
-    """The backup has carried out the requests of this view up to `sequence`."""
+    """Acknowledges that the backup has executed this view's requests up to `sequence`."""
 
     view: int
     sequence: int
 
 
 class Refuse(Message):
-    """The sender of an older view's message is told the view that has replaced it."""
+    """Rejects a message from an older view, and tells its sender the newer view."""
 
     view: View

@@ -1,4 +1,4 @@
-"""A server: primary, backup or idle, as the latest view says that it has heard of."""
+"""A server, which is primary, backup or idle according to the latest view that it knows."""
 
 from ..node import Context, Node
 from .messages import (
@@ -21,11 +21,11 @@ from .store import Store
 
 
 class Server(Node):
-    """Carries out requests as primary, follows the primary as backup, and holds nothing as idle server.
+    """Executes requests as the primary, replicates them as the backup, and holds no state when idle.
 
-    The primary carries a request out at once, reads included, but answers only when its backup has carried it out in
-    the same view: a backup that has been promoted refuses, so that a primary that was replaced without knowing it can
-    never answer. A new backup first gets the whole state; until it says that it has it, the primary takes no requests.
+    The primary executes each request immediately, including reads, but responds only after its backup has executed it
+    in the same view. A promoted backup refuses, so a deposed primary cannot respond. A new backup first receives the
+    whole state, and the primary ignores requests until that transfer is acknowledged.
     """
 
     def __init__(self) -> None:
@@ -35,22 +35,22 @@ class Server(Node):
         self.synced = False
         """Primary: the backup, if there is one, holds the state. Backup: this server holds it."""
         self.sequence = 0
-        """How many requests this server has carried out in this view."""
+        """The number of requests that this server has executed in this view."""
         self.heard = 0
-        """The latest time read on an answer of the view service."""
+        """The latest timestamp received from the view service."""
         self.held: dict[int, Forward] = {}
-        """Primary: what was carried out, but not yet accepted by the backup, by sequence number."""
+        """Primary: executed requests that the backup has not accepted yet, by sequence number."""
         self.overdue = 0
-        """Primary: what is still held at the next tick up to this sequence number is sent again."""
+        """Primary: held requests up to this sequence number are resent at the next tick."""
         self.early: dict[int, Forward] = {}
-        """Backup: what has overtaken an earlier request."""
+        """Backup: requests that arrived out of order, by sequence number."""
 
     def start(self, ctx: Context) -> None:
         self.me = self.identity(ctx)
         self.on_timer_tick(ctx)
 
     def identity(self, ctx: Context) -> Incarnation:
-        """Who this server is until it is killed."""
+        """Return this server's identity, which changes with every restart."""
         return Incarnation(ctx.id, ctx.epoch)
 
     def role(self) -> str:
@@ -71,7 +71,7 @@ class Server(Node):
         self.adopt(ctx, msg.view)
 
     def adopt(self, ctx: Context, view: View) -> None:
-        """Go by the view, if it is newer than the one this server goes by."""
+        """Switch to the view if it is newer than the current one."""
         if view.number <= self.view.number:
             return
         self.view = view
@@ -79,7 +79,7 @@ class Server(Node):
         self.early.clear()
         self.synced = False
         if view.primary != self.me:
-            # What was held was never answered, and the state of a server that is not in the view counts no more.
+            # Held requests were never acknowledged to clients, and only the primary's state carries over to a new view.
             self.held.clear()
             self.store = Store()
         elif view.backup is None:
@@ -94,7 +94,7 @@ class Server(Node):
             ctx.send(src, NotPrimary(msg.operation))
             return
         if not self.synced:
-            return  # the client will ask again
+            return  # the client will retry
         newest = self.newest(src)
         if msg.operation > newest:
             self.sequence += 1
@@ -117,7 +117,7 @@ class Server(Node):
         self.adopt(ctx, msg.view)
 
     def newest(self, client: str) -> int:
-        """The number of the client's newest request that was carried out; older ones are dropped."""
+        """Return the number of the client's latest executed request. Older requests are ignored."""
         return self.store.newest(client)
 
     def holds(self, client: str, operation: int) -> bool:
@@ -134,13 +134,13 @@ class Server(Node):
             ctx.send(self.view.backup.node, forward)
 
     def answer(self, ctx: Context, client: str, operation: int) -> None:
-        """Send the client its reply, unless it has gone on to a newer operation."""
+        """Send the client its reply, unless a newer operation has replaced it."""
         reply = self.store.replies[client]
         if reply.operation == operation:
             ctx.send(client, reply)
 
     def in_step(self, ctx: Context) -> None:
-        """The backup, if there is one, now holds all that this primary does: answer what was held, and serve."""
+        """Send the held replies and start serving, now that the backup (if any) has the primary's state."""
         self.synced = True
         for forward in self.held.values():
             self.answer(ctx, forward.client, forward.request.operation)
@@ -151,7 +151,7 @@ class Server(Node):
         ctx.send(backup, self.store.transfer(self.view))
 
     def send_again(self, ctx: Context, backup: str) -> None:
-        """Repeat to the backup what it has not confirmed since the last tick."""
+        """Resend the state transfer, or the requests that have been unacknowledged since the last tick."""
         if not self.synced:
             self.transfer(ctx, backup)
             return
@@ -167,7 +167,7 @@ class Server(Node):
         if self.view.number > msg.view.number:
             ctx.send(src, Refuse(self.view))
         elif self.view.backup == self.me:
-            if not self.synced:  # a second copy would undo what was carried out since
+            if not self.synced:  # a duplicate transfer would undo later requests
                 self.store.load(msg)
                 self.synced = True
             ctx.send(src, Transferred(msg.view.number))
@@ -180,7 +180,7 @@ class Server(Node):
             ctx.send(src, Accept(msg.view, self.sequence))
 
     def follow(self, forward: Forward) -> None:
-        """Carry out the forwarded request when its turn comes, and those that have waited for it."""
+        """Buffer the forwarded request, and execute buffered requests in sequence order up to the first gap."""
         if forward.sequence > self.sequence:
             self.early[forward.sequence] = forward
         while (following := self.early.pop(self.sequence + 1, None)) is not None:

@@ -6,10 +6,10 @@ READS = frozenset(("read", "get"))
 
 
 class Store:
-    """Values by key, and the duplicate table: the reply to the newest request of each client.
+    """The values by key, and the duplicate table, which holds the reply to each client's latest request.
 
-    Clients have one request open at a time, and number them upwards, so that one reply for each is enough to carry
-    out every request at most once.
+    A client has one pending request at a time, with increasing numbers, so one reply per client is enough for
+    at-most-once execution.
     """
 
     def __init__(self) -> None:
@@ -17,12 +17,12 @@ class Store:
         self.replies: dict[str, Reply] = {}
 
     def newest(self, client: str) -> int:
-        """The number of the newest request of the client that was carried out, -1 if there is none."""
+        """Return the number of the client's latest executed request, or -1."""
         reply = self.replies.get(client)
         return -1 if reply is None else reply.operation
 
     def execute(self, client: str, request: Request) -> None:
-        """Carry out the request and put the reply into the duplicate table."""
+        """Execute the request and record the reply in the duplicate table."""
         self.replies[client] = Reply(request.operation, self.apply(request))
 
     def apply(self, request: Request) -> Scalar:
@@ -50,10 +50,10 @@ class Store:
         raise ValueError(f"the store has no operation {request.f}")
 
     def transfer(self, view: View) -> Transfer:
-        """Everything, as a message."""
+        """Return the complete state as a message."""
         return Transfer(view, tuple(self.data.items()), tuple(self.replies.items()))
 
     def load(self, transfer: Transfer) -> None:
-        """Take over what was transferred, and forget the rest."""
+        """Replace the state with the transferred one."""
         self.data = dict(transfer.data)
         self.replies = dict(transfer.replies)

@@ -1,4 +1,4 @@
-"""The primary-backup key-value store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the primary-backup store: its nodes, fault model, monitors and bugs."""
 
 from collections.abc import Mapping
 
@@ -15,10 +15,7 @@ from .view_service import ViewService
 
 
 def deploy(servers: int, bug: str | None) -> Deployment:
-    """One view service and the given number of servers, s1, s2, …
-
-    Raises UsageError if there is no planted bug of that name.
-    """
+    """Deploy a view service and the servers s1, s2, … Raise UsageError for an unknown bug."""
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"primary_backup has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
     nodes = Nodes() if bug is None else PLANTED[bug][0]
@@ -31,14 +28,14 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 
 class Service(Message):
-    """What `spare` must know of the view service: its view, and who is alive as far as it knows."""
+    """The view service's state as needed by `spare`: its view, and the servers that it considers alive."""
 
     view: View
     alive: tuple[Incarnation, ...]
 
 
 class Member(Message):
-    """What `spare` must know of a server."""
+    """A server's state as needed by `spare`."""
 
     me: Incarnation
     view: View
@@ -46,7 +43,7 @@ class Member(Message):
 
 
 def excerpt(node: Node) -> Service | Member:
-    """What `spare` must know of a node."""
+    """Extract the part of a node's state that `spare` needs."""
     if isinstance(node, ViewService):
         return Service(node.view, tuple(server for server in node.lives if node.alive(server)))
     assert isinstance(node, Server)
@@ -54,18 +51,18 @@ def excerpt(node: Node) -> Service | Member:
 
 
 def spare(nodes: Mapping[str, Service | Member], name: str) -> bool:
-    """Whether the system can do without the memory of the server just now, given the nodes that are up.
+    """Return whether the system can survive losing this server's state now. `nodes` are the running nodes.
 
-    A server outside the current view can always be spared. A member of it can if the other member is up, holds the
-    state and was heard of by the view service so lately that this server cannot outlive it: then the view service
-    keeps the other one, and gives up this one as soon as messages get through.
+    A server outside the current view is always expendable. A member is expendable if the other member is up, holds the
+    state, and has pinged so recently that this server cannot outlive it. The view service then keeps the other member,
+    and drops this one as soon as messages get through.
     """
     service, server = nodes.get(VIEW_SERVICE), nodes.get(name)
     if not isinstance(service, Service) or not isinstance(server, Member):
         return False
     view = service.view
     if view.number == 0:
-        return False  # a ping that is on its way may make it the first primary
+        return False  # an in-flight ping may make it the first primary
     if server.me not in (view.primary, view.backup):
         return True
     other = view.backup if server.me == view.primary else view.primary

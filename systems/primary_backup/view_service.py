@@ -1,25 +1,25 @@
-"""The view service: it alone decides who is primary and who is backup.
+"""The view service, which alone assigns the primary and backup roles.
 
-Its rules are those of the labs that it is modelled on (MIT 6.824 of 2012 to 2015, lab 2; UW dslabs, lab 2):
+It follows the rules of MIT 6.824 (2012 to 2015, lab 2) and UW dslabs (lab 2):
 
-- The view advances only after the current one was acknowledged: its primary has said that it goes by it, or its backup
-  has the state, which it can only have got from a primary that does.
-- The primary of a view was primary or backup of the view before; a backup only if it had said that it has the state.
-  The first view is the exception: any server may begin, and it begins empty.
+- The view advances only after the current one is acknowledged. Either its primary pings with the view's number, or its
+  backup reports having the state, which only a primary in that view can have sent.
+- A view's primary was the previous view's primary, or its backup after a confirmed state transfer. The first view is
+  the exception: any server may be its primary, and starts empty.
 - A dead backup is dropped, a dead primary is replaced by its backup, and an idle live server becomes the backup.
 - Consecutive views differ.
 
-Nobody can tell a dead server from one that cannot be reached. What counts here is proof of life: the latest time of
-this service that a server has read, and returned in a ping; a delayed ping proves little. A member of a view is given
-up only in favour of the other one: when that one was alive for DEAD nanoseconds in which the member was not heard of,
-or when the member is known to have restarted. If both are silent, both keep their place.
+A dead server is indistinguishable from an unreachable one, and a ping may have been delayed. Each ping therefore echoes
+the latest timestamp received from this service, which proves that the server was alive at that time. A member is
+dropped only if it has restarted, or if it was silent while the other member was alive for more than DEAD nanoseconds.
+If both are silent, both stay.
 """
 
 from ..node import Context, Node
 from .messages import NO_VIEW, PING_INTERVAL, GetView, Incarnation, Ping, View, ViewReply
 
 DEAD = 4 * PING_INTERVAL
-"""A server that is silent for so long while others are not is taken for dead (nanoseconds)."""
+"""A server is considered dead after this much silence while others keep pinging (nanoseconds)."""
 
 
 class ViewService(Node):
@@ -30,11 +30,11 @@ class ViewService(Node):
         self.acknowledged = False
         self.backup_synced = False
         self.now = 0
-        """The latest time that any server may have read."""
+        """The time at which the latest ping was handled."""
         self.servers: dict[str, Incarnation] = {}
         """The latest incarnation of each server, in the order in which they first pinged."""
         self.lives: dict[Incarnation, tuple[int, int]] = {}
-        """From when to when each of them was certainly alive, without a longer silence than DEAD."""
+        """Each incarnation's latest (start, end) interval of proven liveness, with no gap longer than DEAD."""
 
     def role(self) -> str:
         return "view service"
@@ -49,7 +49,7 @@ class ViewService(Node):
             self.servers[src] = server
         elif known != server:
             if known.epoch > server.epoch:
-                return  # from an earlier life, delayed
+                return  # a delayed ping from an earlier incarnation
             self.servers[src] = server
             del self.lives[known]
         self.now = ctx.now
@@ -68,7 +68,7 @@ class ViewService(Node):
         self.lives[server] = (since, max(until, time))
 
     def take_report(self, ping: Ping) -> None:
-        """Note what the ping says about the current view."""
+        """Record whether the ping acknowledges the current view or confirms its state transfer."""
         if ping.view != self.view.number:
             return
         if ping.server == self.view.primary:
@@ -77,7 +77,7 @@ class ViewService(Node):
             self.acknowledged = self.backup_synced = True
 
     def next_view(self, pinging: Incarnation) -> View | None:
-        """The view that the rules demand now, if it is not the current one."""
+        """Return the next view, or None if the rules require no change."""
         view = self.view
         primary, backup = view.primary, view.backup
         if primary is None:
@@ -101,17 +101,17 @@ class ViewService(Node):
         self.acknowledged = self.backup_synced = False
 
     def idle(self, primary: Incarnation) -> Incarnation | None:
-        """The first live server that could be backup next to the primary."""
+        """Return the first live server other than the primary, if any."""
         return next((server for server in self.servers.values() if server != primary and self.alive(server)), None)
 
     def alive(self, server: Incarnation) -> bool:
-        """Whether the server has lately proved to be alive."""
+        """Return whether the server was provably alive within the last DEAD nanoseconds."""
         life = self.lives.get(server)
         return life is not None and self.now - life[1] <= DEAD
 
     def outlived(self, server: Incarnation, by: Incarnation) -> bool:
-        """Whether the server has restarted, or was not heard of while the other one lived for longer than DEAD."""
-        mine, other = self.lives.get(server), self.lives.get(by)
-        if mine is None or other is None:
-            return mine is None
-        return other[1] - max(other[0], mine[1]) > DEAD
+        """Return whether `server` has restarted, or was silent while `by` was alive for longer than DEAD."""
+        life, other_life = self.lives.get(server), self.lives.get(by)
+        if life is None or other_life is None:
+            return life is None
+        return other_life[1] - max(other_life[0], life[1]) > DEAD
