@@ -1,7 +1,7 @@
-"""Agreement on many values, each by single-decree Paxos on its own (MIT 6.824, 2012 to 2015, lab 3A).
+"""Agreement on many values, with an independent Paxos instance for each (MIT 6.824, 2012 to 2015, lab 3A).
 
-Any peer may begin an instance with a value, at any time and in any order; at most one value is decided for each. There
-is no leader. Peers say when they need an instance no more, and forget what nobody needs.
+There is no leader. Any peer may start any instance at any time, and each instance decides at most one value. Peers
+announce which instances they are done with, and forget an instance once all peers are done with it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -11,9 +11,9 @@ from ..replicated import Data
 from .synod import NO_BALLOT, Acceptor, Ballot, Learner, Proposer, Vote
 
 RETRY = (20_000_000, 100_000_000)
-"""How long a proposer waits before it tries again with a higher ballot: drawn anew each time (nanoseconds)."""
+"""The range of the random delay before a proposer retries with a higher ballot (nanoseconds)."""
 
-# Every message says, as `done`, up to which instance its sender needs nothing any more.
+# In every message, `done` is the instance up to which the sender no longer needs any.
 
 
 class Prepare(Message):
@@ -25,7 +25,7 @@ class Prepare(Message):
 
 
 class Promise(Message):
-    """Phase 1b: promised; this is my vote so far."""
+    """Phase 1b: a promise, with the acceptor's latest vote."""
 
     instance: int
     ballot: Ballot
@@ -50,7 +50,7 @@ class Accepted(Message):
 
 
 class Reject(Message):
-    """I have promised this ballot, which is above yours."""
+    """Rejects a request, because the acceptor has promised a higher ballot."""
 
     instance: int
     promised: Ballot
@@ -66,7 +66,7 @@ class Decided(Message):
 
 
 class Attempt:
-    """A peer's attempt to have a value of its own, or another, decided: phase 1, then phase 2."""
+    """A proposer's state for one instance. It proposes `own` unless phase 1 reveals an earlier vote."""
 
     def __init__(self, own: Data) -> None:
         self.own = own
@@ -76,7 +76,7 @@ class Attempt:
 
 
 class Agreement(Node):
-    """One peer. `peers` are all of them by name, this one among them."""
+    """One peer. `peers` names all peers, including this one."""
 
     def __init__(self, peers: Sequence[str]) -> None:
         self.peers = tuple(peers)
@@ -84,12 +84,12 @@ class Agreement(Node):
         self.attempts: dict[int, Attempt] = {}
         self.decided: dict[int, Data] = {}
         self.needless: dict[str, int] = dict.fromkeys(peers, -1)
-        """Up to which instance each peer needs nothing any more, as far as it has said so."""
+        """The highest `done` value known for each peer."""
         self.highest = -1
         """The highest instance that this peer has heard of."""
 
     def start(self, ctx: Context) -> None:
-        """Remember what was on the disk."""
+        """Recover the state from disk."""
         storage = ctx.storage
         for key in storage.keys("acceptor/"):
             self.acceptors[int(key.removeprefix("acceptor/"))] = Acceptor(*storage.get(key))  # type: ignore[misc]
@@ -99,17 +99,17 @@ class Agreement(Node):
         self.needless[ctx.id] = storage.get("done", -1)  # type: ignore[assignment]
         self.highest = max((*self.acceptors, *self.decided), default=-1)
 
-    # What the application asks
+    # Application interface
 
     def begin(self, ctx: Context, instance: int, value: Data) -> None:
-        """Have something decided in the instance, this value unless there is another. Forgotten ones are left alone."""
+        """Propose the value, unless the instance is forgotten, decided, or already has an attempt by this peer."""
         if instance >= self.min and instance not in self.decided and instance not in self.attempts:
             self.attempts[instance] = Attempt(value)
             self.prepare(ctx, instance)
             ctx.set_timer("retry", ctx.random.randint(*RETRY))
 
     def done(self, ctx: Context, instance: int) -> None:
-        """Need nothing up to this instance any more. The others hear of it with the next messages."""
+        """Release all instances up to this one. Other peers learn of it from later messages."""
         self.needless[ctx.id] = max(self.needless[ctx.id], instance)
         ctx.storage.put("done", self.needless[ctx.id])
         ctx.storage.sync()
@@ -117,7 +117,7 @@ class Agreement(Node):
 
     @property
     def min(self) -> int:
-        """The first instance that is not forgotten: one above what everybody is done with."""
+        """The first instance that is not forgotten. All peers are done with the earlier ones."""
         return min(self.needless.values()) + 1
 
     @property
@@ -126,7 +126,7 @@ class Agreement(Node):
         return self.highest
 
     def probe(self) -> dict[str, object]:
-        """The state that the cases of the lab look at."""
+        """Return the state that the lab's cases inspect."""
         return {"decided": self.decided, "min": self.min, "max": self.max}
 
     # Proposer
@@ -138,7 +138,7 @@ class Agreement(Node):
             ctx.set_timer("retry", ctx.random.randint(*RETRY))
 
     def prepare(self, ctx: Context, instance: int) -> None:
-        """Phase 1a, with a ballot above all that this peer has heard of."""
+        """Start phase 1a with a ballot higher than any that this peer has seen in the instance."""
         attempt, acceptor = self.attempts[instance], self.acceptor(instance)
         number = max(acceptor.promised.number, attempt.proposer.ballot.number) + 1
         ballot = Ballot(number, ctx.id, ctx.epoch)
@@ -155,7 +155,7 @@ class Agreement(Node):
             self.count_promise(ctx, msg.instance, src, msg.vote)
 
     def count_promise(self, ctx: Context, instance: int, src: str, vote: Vote | None) -> None:
-        """Phase 2a, once a majority has promised."""
+        """Count a promise, and start phase 2a once a majority has promised."""
         attempt, acceptor = self.attempts[instance], self.acceptor(instance)
         if not attempt.proposer.promised(src, vote):
             return
@@ -173,7 +173,7 @@ class Agreement(Node):
             self.count_vote(ctx, msg.instance, src)
 
     def count_vote(self, ctx: Context, instance: int, src: str) -> None:
-        """Once a majority has voted, the value is chosen: tell everybody."""
+        """Count a vote, and announce the decision once a majority has voted."""
         attempt = self.attempts[instance]
         if attempt.proposal is not None and attempt.learner.voted(src):
             self.tell_others(ctx, Decided(instance, attempt.proposal.value, self.needless[ctx.id]))
@@ -182,7 +182,7 @@ class Agreement(Node):
     def on_Reject(self, ctx: Context, src: str, msg: Reject) -> None:
         self.hear(ctx, src, msg.instance, msg.done)
         if msg.instance >= self.min and self.acceptor(msg.instance).prepare(msg.promised):
-            self.save(ctx, msg.instance)  # the next attempt goes above it
+            self.save(ctx, msg.instance)  # the next attempt uses a higher ballot
 
     # Acceptor and learner
 
@@ -212,38 +212,41 @@ class Agreement(Node):
             self.learn(ctx, msg.instance, msg.value)
 
     def asks_for_vote(self, ctx: Context, src: str, instance: int, done: int) -> bool:
-        """Note what a proposer says; whether the acceptor is to answer, since nothing is known to be decided."""
+        """Record a proposer's message, and return whether the instance is neither decided nor forgotten.
+
+        If it is decided, send the decision to the proposer.
+        """
         self.hear(ctx, src, instance, done)
         if instance in self.decided:
             ctx.send(src, Decided(instance, self.decided[instance], self.needless[ctx.id]))
         return instance >= self.min and instance not in self.decided
 
     def learn(self, ctx: Context, instance: int, value: Data) -> None:
-        """A value is decided."""
+        """Persist the decided value, and end this peer's attempt."""
         self.attempts.pop(instance, None)
         if instance not in self.decided:
             self.decided[instance] = value
             ctx.storage.put(f"decided/{instance}", value)
             ctx.storage.sync()
 
-    # Memory
+    # State and garbage collection
 
     def acceptor(self, instance: int) -> Acceptor:
-        """The acceptor of an instance."""
+        """Return the instance's acceptor, creating it if necessary."""
         self.highest = max(self.highest, instance)
         return self.acceptors.setdefault(instance, Acceptor())
 
     def hear(self, ctx: Context, src: str, instance: int, done: int) -> None:
-        """Note what a message tells beside its purpose."""
+        """Record the instance number and the `done` value that every message carries."""
         self.highest = max(self.highest, instance)
         if done > self.needless[src]:
             self.needless[src] = done
             self.forget(ctx)
 
     def forget(self, ctx: Context) -> None:
-        """Forget the instances that nobody needs.
+        """Delete the instances that all peers are done with.
 
-        The bound is stored first. Otherwise a restarted peer would take a forgotten instance for a new one.
+        The bound is persisted first. Otherwise a restarted peer would treat a forgotten instance as new.
         """
         if self.min - 1 != ctx.storage.get("forgotten", -1):
             ctx.storage.put("forgotten", self.min - 1)
@@ -257,7 +260,7 @@ class Agreement(Node):
         self.attempts = {instance: one for instance, one in self.attempts.items() if instance >= self.min}
 
     def save(self, ctx: Context, instance: int) -> None:
-        """Write down promise and vote."""
+        """Persist the instance's promise and vote."""
         acceptor = self.acceptors[instance]
         ctx.storage.put(f"acceptor/{instance}", (acceptor.promised, acceptor.vote))
         ctx.storage.sync()

@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with Paxos, each one small change to the correct nodes."""
+"""Planted bugs: common Paxos mistakes, each a small change to the correct nodes."""
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -23,14 +23,14 @@ class ForgetsPromise(PaxosReplica):
 
 
 class LazyDisk(PaxosReplica):
-    """Writes votes down, and answers without waiting until they are on the disk."""
+    """Responds without syncing its vote to disk."""
 
     def save_vote(self, ctx: Context, slot: int, vote: Vote) -> None:
         ctx.storage.put(f"vote/{slot}", vote)
 
 
 class AcceptsAnything(PaxosReplica):
-    """Votes for what it is asked to vote for, whatever it has promised."""
+    """Votes in ballots below its promise."""
 
     def on_Accept(self, ctx: Context, src: str, msg: Accept) -> None:
         if self.durable and msg.ballot < self.promised and msg.slot > self.executed:
@@ -48,7 +48,7 @@ class IgnoresVotes(PaxosReplica):
 
 
 class FirstVote(PaxosReplica):
-    """Proposes the value of the first vote that it was told of."""
+    """Proposes the first reported vote instead of the vote with the highest ballot."""
 
     def inherited(self) -> list[Data]:
         first: dict[int, Data] = {}
@@ -59,7 +59,7 @@ class FirstVote(PaxosReplica):
 
 
 class HastyHoles(PaxosReplica):
-    """Takes a slot for a hole unless everybody who promised has voted in it."""
+    """Treats a slot as a hole unless every acceptor that promised has voted in it."""
 
     def inherited(self) -> list[Data]:
         voters: defaultdict[int, int] = defaultdict(int)
@@ -71,7 +71,7 @@ class HastyHoles(PaxosReplica):
 
 
 class CountsTwice(PaxosReplica):
-    """Counts answers instead of acceptors."""
+    """Counts responses instead of distinct acceptors."""
 
     def on_Accepted(self, ctx: Context, src: str, msg: Accepted) -> None:
         learner = self.open.get(msg.slot)
@@ -81,7 +81,7 @@ class CountsTwice(PaxosReplica):
 
 
 class SmallQuorum(PaxosReplica):
-    """Takes for chosen what one acceptor less than a majority has voted for."""
+    """Treats a proposal as chosen with one vote less than a majority."""
 
     def send_accept(self, ctx: Context, slot: int, command: Data) -> None:
         super().send_accept(ctx, slot, command)
@@ -89,14 +89,14 @@ class SmallQuorum(PaxosReplica):
 
 
 class CountsOldPromises(PaxosReplica):
-    """Counts promises for its present ballot, whatever ballot they were given for."""
+    """Counts promises for earlier ballots toward the current one."""
 
     def on_Promise(self, ctx: Context, src: str, msg: Promise) -> None:
         super().on_Promise(ctx, src, Promise(self.ballot, msg.forgotten, msg.votes))
 
 
 class LearnsFromAnyVote(PaxosReplica):
-    """Takes its vote for what was chosen, in whatever ballot it was cast."""
+    """Treats its own vote as the chosen value, regardless of the vote's ballot."""
 
     def learn(self, ctx: Context, ballot: Ballot, chosen: int) -> None:
         for slot in range(self.executed + 1, chosen + 1):
@@ -117,7 +117,7 @@ class ReusesBallots(PaxosReplica):
 
 
 class LeadsTwice(PaxosReplica):
-    """Campaigns again with the ballot in which it has led before, and with the promises of then."""
+    """Campaigns again after stepping down, with the same ballot and the old promises."""
 
     def step_down(self, ctx: Context) -> None:
         self.leading = False
@@ -132,14 +132,14 @@ class ClearsEarly(PaxosReplica):
 
 
 class ClearsUnsaved(PaxosReplica):
-    """Says that it has saved what it has only executed."""
+    """Reports executed slots as saved without persisting them."""
 
     def save(self, ctx: Context) -> None:
         self.saved = self.executed
 
 
 class RestoresAnything(PaxosReplica):
-    """Takes over every snapshot that arrives, also one that it has gone past."""
+    """Installs every snapshot, even one that is older than its state."""
 
     def on_Snapshot(self, ctx: Context, src: str, msg: Settled) -> None:
         self.restore(msg)
@@ -155,7 +155,7 @@ class LeaderCatchesUp(PaxosReplica):
 
 
 class ReadsLocally(Server):
-    """Answers reads from the leader's own state."""
+    """Serves reads from the leader's local state."""
 
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         if self.replica.leading and msg.f in ("read", "get"):
@@ -165,7 +165,7 @@ class ReadsLocally(Server):
 
 
 class ForgetsDuplicates(Store):
-    """Carries out every command in the log."""
+    """Executes every command in the log, including duplicates."""
 
     def apply(self, command: Command) -> Scalar:
         client, number, f, key, value, expected = command
@@ -346,4 +346,4 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
         ),
     )
 }
-"""By name: what makes a server with the bug, and what it breaks."""
+"""The server factory and the description of each bug, by name."""

@@ -1,7 +1,7 @@
 """Invariants that hold at every moment of a run, even if no client could notice a violation.
 
-All are folds over what the replicas have in memory after a handler. That need not be on a disk yet, so none of them
-relies on it before somebody else has heard of it.
+Each monitor observes a replica's in-memory state after a handler. That state may not be durable yet, so a monitor
+relies on it only after another node has learned of it.
 """
 
 from collections.abc import Mapping
@@ -21,7 +21,7 @@ from .synod import Ballot
 
 
 class Promised(msgspec.Struct, frozen=True):
-    """What an acceptor has promised, and how it had voted by then in the slots above `executed`."""
+    """An acceptor's promise, and the ballots of its votes at that time in the slots above `executed`."""
 
     ballot: Ballot
     executed: int
@@ -29,9 +29,9 @@ class Promised(msgspec.Struct, frozen=True):
 
 
 class PromisesKept:
-    """What an acceptor has promised to somebody, it keeps: its promise never decreases, and it votes for nothing below.
+    """An acceptor's promise never decreases, and it never votes in a lower ballot.
 
-    `state` is the highest ballot that each replica is known to have promised, because a candidate has its answer.
+    `state` holds each replica's highest promise that a candidate has received.
     """
 
     name = "promises-kept"
@@ -57,14 +57,21 @@ class PromisesKept:
 
     @staticmethod
     def has_voted(accept: Accept, known: Promised, replica: PaxosReplica) -> bool:
-        """Whether the replica has voted as it was asked to, and had not done so when it gave its promise."""
+        """Return whether the replica has cast the requested vote since it made its promise."""
         vote = replica.votes.get(accept.slot)
         new = accept.slot > known.executed and accept.ballot != known.votes.get(accept.slot)
         return new and vote is not None and vote.ballot == accept.ballot
 
 
 class Used(msgspec.Struct):
-    """How often each replica was started, who uses each ballot in which life, who leads, and which leaders gave up."""
+    """The history of ballot use.
+
+    Attributes:
+        starts: The number of starts of each replica.
+        users: The replica and start count that first used each ballot.
+        leaders: The ballot of each replica that currently leads.
+        given_up: The ballots whose leaders have stepped down.
+    """
 
     starts: dict[str, int] = {}
     users: dict[Ballot, tuple[str, int]] = {}
@@ -73,7 +80,7 @@ class Used(msgspec.Struct):
 
 
 class BallotsUnique:
-    """No two proposers use the same ballot, nor two lives of one, and nobody leads in a ballot a second time."""
+    """No two proposers or incarnations share a ballot, and no leader resumes a ballot after stepping down."""
 
     name = "ballots-unique"
     initial = Used()
@@ -98,7 +105,7 @@ class BallotsUnique:
 
 
 class Proposal(msgspec.Struct, frozen=True):
-    """What was proposed in a slot in one ballot, and who has voted for it."""
+    """The command proposed for a slot in one ballot, and its voters."""
 
     command: Data
     voters: set[str]
@@ -112,7 +119,7 @@ class Cast(msgspec.Struct):
 
 
 class ChosenByMajority:
-    """In a ballot one command is proposed for a slot, and what a leader takes for chosen, a majority has voted for."""
+    """A ballot proposes one command per slot, and a leader treats a slot as chosen only after a majority voted."""
 
     name = "chosen-by-majority"
     initial = Cast()
@@ -139,10 +146,10 @@ class ChosenByMajority:
 
     @staticmethod
     def voted(state: Cast, accept: Accept, replica: PaxosReplica, node_id: str) -> Cast | Broken:
-        """The state after an acceptor was asked for its vote."""
+        """Record the acceptor's vote, if it cast one. Return Broken if the ballot has proposed another command."""
         slot, ballot = accept.slot, accept.ballot
         known = state.proposals.get(slot, {}).get(ballot)
-        if known is None:  # who proposes has voted first
+        if known is None:  # a proposer votes for its own proposal first
             known = Proposal(accept.command, {ballot.node})
         elif known.command != accept.command:
             both = f"{command_in_words(known.command)} and {command_in_words(accept.command)}"
@@ -160,9 +167,9 @@ class ChosenByMajority:
 
 
 class Executed(msgspec.Struct):
-    """The commands of the slots that anybody has executed and not everybody has cleared; how far each replica is.
+    """The executed commands by slot, without cleared slots, and each replica's last executed slot.
 
-    `requested` are the numbers of all requests that a client has sent to any server.
+    `requested` holds the numbers of all client requests that any server has received.
     """
 
     commands: dict[int, Data] = {}
@@ -171,7 +178,7 @@ class Executed(msgspec.Struct):
 
 
 class OneValue:
-    """All replicas execute the same command in a slot, one that a client has asked for, and none goes back."""
+    """All replicas execute the same client-requested command in a slot, and only a restart undoes execution."""
 
     name = "one-value"
     initial = Executed()
@@ -216,14 +223,14 @@ class OneValue:
 
 
 class Cleared(msgspec.Struct):
-    """Up to which slot anybody was told to forget, and what each replica had executed at its last heartbeat."""
+    """The highest cleared slot in any heartbeat, and each replica's last executed slot when it was last observed."""
 
     upto: int = 0
     executed: dict[str, int] = {}
 
 
 class ClearedLast:
-    """A slot is forgotten only when every replica has its effect on its disk, and finds it there after a restart."""
+    """A slot is cleared only after every replica has persisted its effect, which must survive a restart."""
 
     name = "cleared-last"
     initial = Cleared()
@@ -237,7 +244,7 @@ class ClearedLast:
                 f"{node_id} starts at slot {executed}, but slots up to {state.upto} were cleared",
                 "start-in-cleared-slots",
             )
-        if executed > known or (replica.durable and executed < known):  # a lost disk had it once
+        if executed > known or (replica.durable and executed < known):  # ignore a decrease due to disk loss
             state.executed[node_id] = executed
         if type(event) is Heartbeat and event.cleared > state.upto:
             for peer in replica.peers:
@@ -258,7 +265,7 @@ Machine = tuple[Mapping[Scalar, Scalar], Mapping[str, Reply]]
 class SameState:
     """Replicas that have executed the same slots hold the same values and the same duplicate table.
 
-    `state` are the states of the machine that were seen after a slot.
+    `state` maps each slot to the first state observed after it.
     """
 
     name = "same-state"
@@ -269,13 +276,13 @@ class SameState:
         slot, store = node.replica.executed, node.store
         known = state.get(slot)
         if known is None:
-            seen = {number: one for number, one in state.items() if number > node.replica.cleared}
+            seen = {number: machine for number, machine in state.items() if number > node.replica.cleared}
             return {**seen, slot: (dict(store.data), dict(store.replies))}
         if known == (store.data, store.replies):
             return state
-        what = difference(store, *known)
+        mismatch = difference(store, *known)
         return Broken(
-            f"after slot {slot}, {node_id} and another replica have different states: {what}", "states-differ"
+            f"after slot {slot}, {node_id} and another replica have different states: {mismatch}", "states-differ"
         )
 
 
@@ -290,6 +297,6 @@ MONITORS: tuple[Monitor, ...] = (
 
 
 def shown(ballot: Ballot) -> str:
-    """The ballot in a few words: "ballot 3 of s1"."""
-    again = f" (restarted {ballot.epoch}×)" if ballot.epoch else ""
-    return f"ballot {ballot.number} of {ballot.node}{again}" if ballot.number else "no ballot"
+    """Format a ballot, as in "ballot 3 of s1"."""
+    restarts = f" (restarted {ballot.epoch}×)" if ballot.epoch else ""
+    return f"ballot {ballot.number} of {ballot.node}{restarts}" if ballot.number else "no ballot"

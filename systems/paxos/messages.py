@@ -7,13 +7,13 @@ from ..replicated import Data
 from .synod import Ballot, Vote
 
 HEARTBEAT = 50 * MILLISECOND
-"""How often a leader tells the others that it leads, and sends again what they have not confirmed (nanoseconds)."""
+"""How often a leader sends heartbeats and resends unacknowledged proposals (nanoseconds)."""
 
 ELECTION = (150 * MILLISECOND, 300 * MILLISECOND)
-"""A replica that hears nothing of a leader for a time between these tries to lead (nanoseconds)."""
+"""The range of the random election timeout (nanoseconds)."""
 
 BATCH = 16
-"""A replica that has fallen behind by more slots than this is sent the state instead of the commands."""
+"""A replica that lags by more than this number of slots receives a snapshot instead of commands."""
 
 NOOP = None
 """The command that does nothing: it fills the holes that an earlier leader left."""
@@ -30,14 +30,14 @@ class Numbered(Message):
 
 
 class Prepare(Message):
-    """Promise this ballot, and tell me your votes above slot `executed`: all others are settled for me."""
+    """Phase 1a: requests a promise, and the votes above `executed`, the candidate's last executed slot."""
 
     ballot: Ballot
     executed: int
 
 
 class Promise(Message):
-    """No older ballot any more. `votes` are mine above the slot asked for; up to `forgotten`, any may be missing."""
+    """Phase 1b: a promise, with the votes above the requested slot. Votes up to `forgotten` may be missing."""
 
     ballot: Ballot
     forgotten: int
@@ -48,7 +48,7 @@ class Promise(Message):
 
 
 class Accept(Message):
-    """Vote for the command in this ballot. All slots up to `chosen` are chosen."""
+    """Phase 2a: requests a vote for the command. All slots up to `chosen` are chosen."""
 
     ballot: Ballot
     slot: int
@@ -57,14 +57,14 @@ class Accept(Message):
 
 
 class Accepted(Message):
-    """I have voted in this ballot."""
+    """Phase 2b: confirms a vote."""
 
     ballot: Ballot
     slot: int
 
 
 class Reject(Message):
-    """I have promised this ballot, which is above yours."""
+    """Rejects a message, because the acceptor has promised a higher ballot."""
 
     promised: Ballot
 
@@ -73,7 +73,7 @@ class Reject(Message):
 
 
 class Heartbeat(Message):
-    """I lead. All slots up to `chosen` are chosen, and those up to `cleared` nobody will ever ask for again."""
+    """The leader's heartbeat. Slots up to `chosen` are chosen, and slots up to `cleared` may be discarded."""
 
     ballot: Ballot
     chosen: int
@@ -81,25 +81,25 @@ class Heartbeat(Message):
 
 
 class Saved(Message):
-    """I hear you. What the slots up to this one have brought about is on my disk."""
+    """The response to a heartbeat: the state after `slot` is on the sender's disk."""
 
     ballot: Ballot
     slot: int
 
 
-# Catching up, and coming back without a disk
+# Catching up, and recovery from disk loss
 
 
 class Hello(Message):
-    """I have lost my disk: are you there?"""
+    """A probe from a replica that has lost its disk, to find out which peers are reachable."""
 
 
 class Here(Message):
-    """I am, and I have mine."""
+    """The response to `Hello` from a replica whose disk is intact."""
 
 
 class Fetch(Message):
-    """Send me what was chosen from this slot on."""
+    """Requests the chosen commands, starting at `slot`."""
 
     slot: int
 
@@ -112,7 +112,7 @@ class Chosen(Message):
 
 
 class Snapshot(Message):
-    """The state of the machine after this slot; kept on disk, and sent when the slots asked for are many, or gone."""
+    """The state after `slot`. It is persisted, and sent if a `Fetch` requests too many slots or discarded ones."""
 
     slot: int
     state: Data

@@ -1,8 +1,8 @@
-"""Multi-Paxos: a log of commands, each slot an instance of Paxos ("Paxos Made Simple", section 3).
+"""Multi-Paxos: a command log with one Paxos instance per slot ("Paxos Made Simple", section 3).
 
-Every replica is acceptor, learner and, if it leads, proposer. A leader executes phase 1 once for all slots, and phase 2
-for each command. What it must not forget is on its disk before anybody hears of it: a handler that writes also syncs,
-and nothing that it sends leaves before.
+Every replica is an acceptor and a learner, and the leader is also the proposer. It runs phase 1 once for all slots, and
+phase 2 for each command. Promises and votes are durable before another node sees them, because a handler's messages are
+held until its sync completes.
 """
 
 from collections import defaultdict
@@ -34,7 +34,7 @@ from .synod import NO_BALLOT, Ballot, Learner, Vote, highest, majority
 
 
 class Status(Enum):
-    """What a replica knows of a slot (UW dslabs, lab 3: PaxosLogSlotStatus)."""
+    """The status of a slot at one replica (UW dslabs, lab 3: PaxosLogSlotStatus)."""
 
     EMPTY = "empty"
     ACCEPTED = "accepted"
@@ -43,7 +43,7 @@ class Status(Enum):
 
 
 class PaxosReplica(Node):
-    """One replica of the machine. `peers` are all replicas of the group by name, this one among them."""
+    """One replica of the state machine. `peers` names all replicas of the group, including this one."""
 
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         self.peers = tuple(peers)
@@ -55,10 +55,10 @@ class PaxosReplica(Node):
         self.promised = NO_BALLOT
         self.votes: dict[int, Vote] = {}
         self.durable = False
-        """Whatever this replica has said as an acceptor can be found on its disk; see `set_up`."""
+        """Whether the disk is initialized, so that this replica may act as an acceptor. See `set_up`."""
         # Learner
         self.chosen: dict[int, Data] = {}
-        """What is known to be chosen, without the slots that are settled by a snapshot or cleared."""
+        """The chosen commands by slot, except for slots that are cleared or covered by a restored snapshot."""
         self.executed = 0
         """Every slot up to this one has been applied to the machine."""
         self.saved = 0
@@ -66,26 +66,26 @@ class PaxosReplica(Node):
         self.cleared = 0
         """The slots up to this one are forgotten."""
         self.forgotten = 0
-        """Its votes up to this slot may be gone: what is cleared, or was in its saved state when it started again."""
+        """Votes up to this slot may be missing, because they were cleared or precede the snapshot loaded at startup."""
         # Proposer
         self.ballot = NO_BALLOT
         """The ballot in which it leads, or last tried to."""
         self.promises: dict[str, Promise] = {}
         self.present: set[str] = set()
-        """Without its disk: who was there since it last tried to lead."""
+        """After disk loss: the peers that have responded to `Hello` since the last election attempt."""
         self.leading = False
         self.next = 1
         """Leader: the first slot without a proposal."""
         self.open: dict[int, Learner] = {}
-        """Leader: who has voted for what is proposed and not yet chosen, by slot."""
+        """Leader: the vote count of each slot that is proposed but not yet chosen."""
         self.overdue = 1
         """Leader: proposals below this slot that are still open at the next heartbeat are sent again."""
         self.proposed: set[Data] = set()
         """Leader: the commands of open slots."""
         self.reports: dict[str, int] = {}
-        """Leader: what the others have saved."""
+        """Leader: the last slot that each replica has persisted."""
         self.heard: dict[str, int] = {}
-        """Leader: when the others last answered a heartbeat."""
+        """Leader: when each replica last responded to a heartbeat."""
 
     def start(self, ctx: Context) -> None:
         self.me = ctx.id
@@ -97,7 +97,7 @@ class PaxosReplica(Node):
         ctx.set_timer("election", self.patience(ctx) if self.durable or ctx.epoch == 0 else 0)
 
     def on_timer_ready(self, ctx: Context) -> None:
-        """The disk is set up for the first time."""
+        """Start acting as an acceptor, now that the marker from `set_up` is durable."""
         self.durable = True
 
     def role(self) -> str:
@@ -107,17 +107,16 @@ class PaxosReplica(Node):
 
     @property
     def campaigning(self) -> bool:
-        """Whether its latest ballot may still win: it has not led in it, and has promised none above."""
+        """Whether its latest ballot may still win: it has not led in that ballot or promised a higher one."""
         return not self.leading and self.ballot == self.promised != NO_BALLOT
 
     @property
     def leader(self) -> str | None:
-        """Who leads, as far as this replica knows."""
+        """The current leader, as far as this replica knows."""
         known = self.promised != NO_BALLOT and (self.leading or self.promised.node != self.me)
         return self.promised.node if known else None
 
     def status(self, slot: int) -> Status:
-        """What this replica knows of the slot."""
         if slot <= self.cleared:
             return Status.CLEARED
         if slot <= self.executed or slot in self.chosen:
@@ -141,7 +140,7 @@ class PaxosReplica(Node):
     def on_timer_election(self, ctx: Context) -> None:
         """Start an election. Reuse the last ballot unless a higher one exists, to avoid needless disruption.
 
-        Without its disk it needs everybody, and tries only when all the others were there.
+        After disk loss, a replica needs promises from all peers, so it waits until all have responded to `Hello`.
         """
         if not self.durable and not self.present.issuperset(self.others):
             for peer in self.others:
@@ -193,7 +192,7 @@ class PaxosReplica(Node):
         return Ballot(self.promised.number + 1, self.me, ctx.epoch)
 
     def promise(self, ctx: Context, ballot: Ballot) -> None:
-        """Phase 1b: promise the ballot, give up any lower one of its own, and give its proposer some time."""
+        """Phase 1b: if the ballot is higher than the current promise, persist it and yield to its proposer."""
         if ballot > self.promised:
             self.promised = ballot
             self.save_promise(ctx)
@@ -209,7 +208,7 @@ class PaxosReplica(Node):
         ctx.cancel_timer("heartbeat")
 
     def lead_if_promised(self, ctx: Context) -> None:
-        """With the promises of a majority: settle every slot that may have been decided, then lead."""
+        """Become the leader if a quorum has promised, and re-propose every slot that may have been decided."""
         needed = majority(self.peers) if self.durable else max(1, len(self.others))
         if len(self.promises) < needed:
             return
@@ -234,9 +233,10 @@ class PaxosReplica(Node):
         ctx.set_timer("ready", 0)
 
     def inherited(self) -> list[Data]:
-        """Phase 2a: what must be proposed from the first slot not executed up to the last that has a vote (P2c).
+        """Return the commands to re-propose, from the first unexecuted slot to the last slot with a vote (P2c).
 
-        Slots without a vote in between are holes: nothing can have been chosen there, and nothing needs to be.
+        Each slot gets the value of its highest-ballot vote. A slot without votes is a hole: nothing can have been
+        chosen there, so it gets a no-op.
         """
         votes = defaultdict(list)
         for promise in self.promises.values():
@@ -256,7 +256,7 @@ class PaxosReplica(Node):
         self.vote(ctx, slot, Vote(self.ballot, command))
         for peer in self.others:
             ctx.send(peer, Accept(self.ballot, slot, command, self.executed))
-        # Its own vote counts at once: nothing that was just sent can be answered before the vote is on the disk.
+        # Count its own vote immediately: the messages above are held until that vote is durable.
         if self.open[slot].voted(self.me):
             ctx.set_timer("alone", 0)
 
@@ -282,7 +282,7 @@ class PaxosReplica(Node):
             self.choose(ctx, slot)
 
     def choose(self, ctx: Context, slot: int) -> None:
-        """A majority has voted for what was proposed in the slot."""
+        """Mark the slot's proposal as chosen after a majority has voted, and execute the slots that are ready."""
         del self.open[slot]
         self.chosen.setdefault(slot, self.votes[slot].value)
         self.execute(ctx)
@@ -296,9 +296,9 @@ class PaxosReplica(Node):
     # Learning and executing
 
     def learn(self, ctx: Context, ballot: Ballot, chosen: int) -> None:
-        """All slots up to `chosen` are chosen, says the leader of this ballot; its own proposals are what was chosen.
+        """Learn the slots up to `chosen` from this replica's votes in the leader's `ballot`, and execute them.
 
-        A vote in an older ballot says nothing: something else may have been chosen since.
+        A vote in an older ballot does not count, because another command may have been chosen since.
         """
         for slot in range(self.executed + 1, chosen + 1):
             vote = self.votes.get(slot)
@@ -318,7 +318,7 @@ class PaxosReplica(Node):
             if command is not NOOP:
                 self.service.applied(ctx.outer, command, self.machine.apply(command))
 
-    # The stable leader: heartbeats, repetition, compaction
+    # The stable leader: heartbeats, retransmission, compaction
 
     def on_timer_heartbeat(self, ctx: Context) -> None:
         self.heard[self.me] = ctx.now
@@ -363,11 +363,11 @@ class PaxosReplica(Node):
             self.heard[src] = ctx.now
 
     def settled(self) -> int:
-        """The last slot whose effect is on every disk: nobody will ever ask for it again."""
+        """Return the last slot that every replica has persisted. The log can be cleared up to it."""
         return min(self.reports.get(peer, 0) for peer in self.peers)
 
     def clear(self, ctx: Context, upto: int) -> None:
-        """Forget the slots up to this one, whose effect is on the disk. A kill may undo any part of this."""
+        """Discard the slots up to `upto`, whose effect is persisted. A kill may undo any of these writes."""
         if upto <= self.cleared:
             return
         for slot in range(self.cleared + 1, upto + 1):
@@ -381,10 +381,10 @@ class PaxosReplica(Node):
     # Catching up
 
     def on_Fetch(self, ctx: Context, src: str, msg: Fetch) -> None:
-        wanted = range(msg.slot, self.executed + 1)
-        if 0 < len(wanted) <= BATCH and msg.slot in self.chosen:
-            ctx.send(src, Chosen(msg.slot, tuple(self.chosen[slot] for slot in wanted)))
-        elif wanted:
+        slots = range(msg.slot, self.executed + 1)
+        if 0 < len(slots) <= BATCH and msg.slot in self.chosen:
+            ctx.send(src, Chosen(msg.slot, tuple(self.chosen[slot] for slot in slots)))
+        elif slots:
             ctx.send(src, Snapshot(self.executed, self.machine.snapshot()))
 
     def on_Chosen(self, ctx: Context, src: str, msg: Chosen) -> None:
@@ -410,7 +410,7 @@ class PaxosReplica(Node):
         return not self.leading
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Take over the state after a slot. The slots up to it are settled."""
+        """Replace the state with the snapshot, and drop the commands and proposals that it covers."""
         self.machine.restore(snapshot.state)
         self.executed = snapshot.slot
         self.chosen = {slot: command for slot, command in self.chosen.items() if slot > self.executed}
@@ -422,7 +422,7 @@ class PaxosReplica(Node):
     def load(self, ctx: Context) -> None:
         """Load the state from disk. A leader will resend the chosen commands.
 
-        Of the votes up to the saved state any may be gone: of what is written to clear them, a kill may keep any part.
+        Any vote up to the snapshot may be missing, because a kill may keep any subset of the writes in `clear`.
         """
         storage = ctx.storage
         self.durable = bool(storage.get("set up", False))
@@ -440,13 +440,15 @@ class PaxosReplica(Node):
             self.saved = self.forgotten = snapshot.slot
 
     def set_up(self, ctx: Context) -> None:
-        """Mark the disk: whatever this replica says from now on can be found there.
+        """Mark the disk as initialized: it records all of this replica's promises and votes from now on.
 
-        A replica that starts again and finds no mark has lost its disk, and with it its promises and votes. It says
-        nothing as an acceptor until it leads by the promises of all the others. Any quorum that it was part of has
-        another member among them, so that whatever it may have voted for is settled anew; and whoever has its old
-        promise is one of them, and has just given up the ballot of that promise. A majority would not be enough for
-        this (Michael et al., "Recovering Shared Objects Without Stable Storage", 2017).
+        A replica that restarts without the marker has lost its disk, including its promises and votes. It does not act
+        as an acceptor until it has become the leader with promises from all other replicas. This is safe because:
+
+        - Every quorum that it belonged to includes one of the others, so any chosen command is proposed again.
+        - Any proposer that holds its old promise is one of the others, and has just abandoned that ballot.
+
+        A majority would not be enough (Michael et al., "Recovering Shared Objects Without Stable Storage", 2017).
         """
         self.save_promise(ctx)
         ctx.storage.put("set up", True)
@@ -469,12 +471,11 @@ class PaxosReplica(Node):
             ctx.storage.sync()
             self.saved = self.executed
 
-    # Odds and ends
+    # Helpers
 
     def votes_above(self, slot: int) -> tuple[Numbered, ...]:
-        """The votes in later slots."""
         return tuple(Numbered(number, vote) for number, vote in sorted(self.votes.items()) if number > slot)
 
     def patience(self, ctx: Context) -> int:
-        """How long to wait for a leader this time, nanoseconds."""
+        """Return a random election timeout in nanoseconds."""
         return ctx.random.randint(*ELECTION)

@@ -1,4 +1,4 @@
-"""A server of the key-value service: the store, and the replica that keeps it in step with the others."""
+"""A key-value server, which combines the store with a Paxos replica."""
 
 from collections.abc import Callable, Sequence
 
@@ -21,6 +21,6 @@ class Server(KeyValueServer):
         return self.replica.role()
 
     def probe(self) -> dict[str, object]:
-        """The state that the cases of the lab look at."""
+        """Return the state that the lab's cases inspect."""
         replica, ballot = self.replica, self.replica.promised
         return {"promised": (ballot.number, ballot.node), "executed": replica.executed, "cleared": replica.cleared}

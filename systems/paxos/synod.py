@@ -1,7 +1,7 @@
 """Single-decree Paxos: a group of processes chooses one value (Lamport, "Paxos Made Simple", 2001, section 2).
 
-Three roles without any input or output, so that the rules stand alone: whoever holds them sends what they say. P1, P2b,
-P2c and the phases are those of the paper.
+The three roles contain only the protocol's rules, and their caller does all I/O. P1, P2b, P2c and the phase numbers
+refer to the paper.
 
     proposer                          acceptors                          learner
     1a  prepare(ballot)       ──▶     1b  promise: no older ballot
@@ -18,7 +18,7 @@ from ..replicated import Data
 class Ballot(Message, order=True):
     """A proposal number. Ballots are ordered by `number` first, and no two proposers ever use the same one.
 
-    `node` tells proposers apart, and `epoch` tells apart the lives of one of them, even if its disk was lost.
+    `node` distinguishes proposers, and `epoch` distinguishes a proposer's incarnations, even after disk loss.
     """
 
     number: int
@@ -38,7 +38,7 @@ class Vote(Message):
 
 
 class Acceptor:
-    """Remembers a promise and a vote (section 2.2). Both must be durable before anybody hears of them."""
+    """Holds a promise and a vote (section 2.2). Both must be durable before they are sent."""
 
     def __init__(self, promised: Ballot = NO_BALLOT, vote: Vote | None = None) -> None:
         self.promised = promised
@@ -69,12 +69,12 @@ class Proposer:
         self.promises: dict[str, Vote | None] = {}
 
     def promised(self, acceptor: str, vote: Vote | None) -> bool:
-        """Note a promise, with the acceptor's vote so far; whether a majority has promised."""
+        """Record a promise with the acceptor's latest vote. Return whether a majority has promised."""
         self.promises[acceptor] = vote
         return len(self.promises) >= self.majority
 
     def value_for(self, own: Data) -> Data:
-        """Phase 2a: the value that must be proposed (P2c), the proposer's own only if no other may have been chosen."""
+        """Return the value for phase 2a: the reported vote with the highest ballot, or `own` if there is none (P2c)."""
         binding = highest(vote for vote in self.promises.values() if vote is not None)
         return own if binding is None else binding.value
 
@@ -87,16 +87,16 @@ class Learner:
         self.voters: set[str] = set()
 
     def voted(self, acceptor: str) -> bool:
-        """Note a vote; whether the proposal is chosen."""
+        """Record a vote. Return whether the proposal is chosen."""
         self.voters.add(acceptor)
         return len(self.voters) >= self.majority
 
 
 def majority(acceptors: Collection[str]) -> int:
-    """How many acceptors make a quorum: any two majorities have one in common."""
+    """Return the quorum size. Any two majorities intersect."""
     return len(acceptors) // 2 + 1
 
 
 def highest(votes: Iterable[Vote]) -> Vote | None:
-    """The vote of the highest ballot, None if there is none (P2c)."""
+    """Return the vote with the highest ballot, or None if there are no votes (P2c)."""
     return max(votes, key=lambda vote: vote.ballot, default=None)

@@ -1,4 +1,4 @@
-"""The Paxos key-value store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the Paxos store: its nodes, fault model, monitors and bugs."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -17,10 +17,7 @@ from .server import Server
 
 
 def deploy(servers: int, bug: str | None) -> Deployment:
-    """The given number of servers, s1, s2, …
-
-    Raises UsageError if there is no planted bug of that name.
-    """
+    """Deploy the servers s1, s2, … Raise UsageError for an unknown bug."""
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"paxos has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
     server = Server if bug is None else PLANTED[bug][0]
@@ -33,25 +30,25 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 
 class Disk(msgspec.Struct, frozen=True):
-    """Whether the disk of a server is set up, and who else has one for the same log."""
+    """Whether a server's disk is initialized, and the servers in its replica group."""
 
     durable: bool
     peers: tuple[str, ...]
 
 
 def disk_of(node: Node) -> Disk:
-    """What `spare` and `spare_disk` must know of a server."""
+    """Extract the part of a server's state that `spare` and `spare_disk` need."""
     assert isinstance(node, Server)
     return Disk(node.replica.durable, node.replica.peers)
 
 
 def spare(disks: Mapping[str, Disk], name: str) -> bool:
-    """Whether the disk of the server is set up. Before that it would not know, when it starts again, that it is new."""
+    """Return whether the server may be killed. Until its disk is initialized, a restart looks like disk loss."""
     return name in disks and disks[name].durable
 
 
 def spare_disk(disks: Mapping[str, Disk], name: str) -> bool:
-    """Whether all disks are set up, so that the others have whatever this one has promised and voted for."""
+    """Return whether the server's disk may be lost. Recovery requires all of the group's disks to be initialized."""
     return name in disks and all(spare(disks, peer) for peer in disks[name].peers)
 
 
