@@ -14,9 +14,9 @@ from .server import FEWEST, REJECTED, Server
 
 
 class Administrator(KeyValueClient):
-    """Asks for `join`, `leave` and `transfer`, whose input is the name of a server.
+    """Requests `join`, `leave` and `transfer`, whose input is a server name.
 
-    It is started anew when an operation takes too long, which may take effect later, or while it asks for the next.
+    It is restarted when an operation times out. That operation may still take effect, even during the next one.
     """
 
     count = 0
@@ -37,7 +37,7 @@ class Administrator(KeyValueClient):
 
 
 class Opinion(msgspec.Struct, frozen=True):
-    """What a server thinks: whether it leads, in which term, and who the members of the group are."""
+    """A server's own view of whether it leads, its term, and the membership."""
 
     leads: bool
     term: int
@@ -45,36 +45,36 @@ class Opinion(msgspec.Struct, frozen=True):
 
 
 def opinion(node: Node) -> Opinion:
-    """What must be known of a server to draw what the operations are given."""
+    """Extract the part of a server's state that is needed to choose the inputs of administrative operations."""
     assert isinstance(node, Server)
     replica = node.replica
     return Opinion(replica.state == "leader", replica.term, tuple(replica.log.members))
 
 
 def members(nodes: Mapping[str, Opinion]) -> tuple[str, ...]:
-    """The members of the group, as the leader of the latest term sees it; nobody if there is none."""
+    """Return the members according to the leader with the highest term, or () if there is no leader."""
     leaders = [server for server in nodes.values() if server.leads]
     return max(leaders, key=lambda server: server.term).members if leaders else ()
 
 
 def joining(nodes: Mapping[str, Opinion], random: Random) -> Value:
-    """A server that is up, and not a member."""
+    """Choose a running server that is not a member, if there is one."""
     present = members(nodes)
     outsiders = sorted(name for name in nodes if present and name not in present)
     return random.choice(outsiders) if outsiders else None
 
 
 def leaving(nodes: Mapping[str, Opinion], random: Random) -> Value:
-    """A member, unless the group would be too small without it."""
+    """Choose a member to remove, unless the group would become too small."""
     present = members(nodes)
     return random.choice(sorted(present)) if len(present) > FEWEST else None
 
 
 def succeeding(nodes: Mapping[str, Opinion], random: Random) -> Value:
-    """A member that is to lead."""
+    """Choose a member to transfer the leadership to."""
     present = members(nodes)
     return random.choice(sorted(present)) if present else None
 
 
 OPERATIONS = {"join": joining, "leave": leaving, "transfer": succeeding}
-"""The administrative operations, with what draws their input."""
+"""The function that chooses the input of each administrative operation."""

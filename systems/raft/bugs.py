@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with Raft, each one small change to the correct nodes."""
+"""Planted bugs: common Raft mistakes, each a small change to the correct nodes."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -32,7 +32,7 @@ class ForgetsTerm(RaftReplica):
 
 
 class VotesTwice(RaftReplica):
-    """Does not look whether it has voted in the term already."""
+    """Does not check whether it has already voted in the term."""
 
     def on_RequestVote(self, ctx: Context, src: str, msg: RequestVote) -> None:
         if not msg.pre and msg.term == self.term and self.state != "leader":
@@ -56,7 +56,7 @@ class CountsOldVotes(RaftReplica):
 
 
 class StaysLeader(RaftReplica):
-    """Takes over the later term of an answer, and goes on leading in it."""
+    """Adopts a higher term from a response without stepping down."""
 
     def on_Outdated(self, ctx: Context, src: str, msg: Outdated) -> None:
         if self.state == "leader" and msg.term > self.term:
@@ -70,14 +70,14 @@ class StaysLeader(RaftReplica):
 
 
 class LazyDisk(RaftReplica):
-    """Writes entries down, and answers without waiting until they are on the disk."""
+    """Acknowledges entries without syncing them to disk."""
 
     def save_log(self, ctx: Context) -> None:
         pass
 
 
 class CommitsOldTerms(RaftReplica):
-    """Begins its term without an entry of its own, and commits whatever a majority has."""
+    """Starts its term without a no-op entry, and commits entries of any term by counting replicas."""
 
     def append(self, ctx: Context, entry: Entry) -> None:
         if entry.command is not None:
@@ -90,21 +90,21 @@ class CommitsOldTerms(RaftReplica):
 
 
 class ReadsThroughLog(Server):
-    """Has reads agreed on like all else, as in MIT's labs: it needs no entry at the beginning of a term."""
+    """Sends reads through the log, as in MIT's labs, so it needs no entry at the start of a term."""
 
     def agree(self, ctx: Context, command: Command) -> bool:
         return KeyValueServer.agree(self, ctx, command)
 
 
 class CommitsUnmatched(RaftReplica):
-    """Takes what the leader has committed for committed here, as far as its log goes."""
+    """Adopts the leader's commit index even for entries that are not known to match the leader's log."""
 
     def committed_here(self, commit: int, match: int) -> int:
         return min(commit, self.log.last)
 
 
 class TruncatesOnAppend(RaftReplica):
-    """Ends its log with the entries of whatever message arrives."""
+    """Truncates its log on every accepted AppendEntries, even without a conflict."""
 
     def store(self, ctx: Context, prev: int, entries: tuple[Entry, ...]) -> None:
         if prev >= self.log.base:
@@ -113,7 +113,7 @@ class TruncatesOnAppend(RaftReplica):
 
 
 class AppliesEarly(RaftReplica):
-    """A leader applies what it has appended, and answers, before others have it."""
+    """As the leader, applies entries and responds before they are replicated."""
 
     def append(self, ctx: Context, entry: Entry) -> None:
         super().append(ctx, entry)
@@ -121,7 +121,7 @@ class AppliesEarly(RaftReplica):
 
 
 class SmallQuorum(RaftReplica):
-    """Commits what one less than a majority has."""
+    """Uses a quorum that is one server short of a majority."""
 
     def known_to_majority(self, mine: int, others: list[int]) -> int:
         reached = sorted([mine, *others] if self.me in self.log.members else others)
@@ -132,7 +132,7 @@ class SmallQuorum(RaftReplica):
 
 
 class RestoresAnything(RaftReplica):
-    """Takes over every snapshot that arrives, also one that it has gone past."""
+    """Installs every snapshot, even one that is older than its state."""
 
     def on_InstallSnapshot(self, ctx: Context, src: str, msg: InstallSnapshot) -> None:
         if self.in_term(ctx, src, msg.term):
@@ -169,7 +169,7 @@ class LeavesTooSoon(RaftReplica):
 
 
 class ChangesTooSoon(RaftReplica):
-    """Changes the members before anything of its own term is committed."""
+    """Changes the membership before committing an entry in its term."""
 
     def is_settled(self) -> bool:
         return self.log.changed <= self.commit
@@ -179,7 +179,7 @@ class ChangesTooSoon(RaftReplica):
 
 
 class ReadsLocally(Server):
-    """Answers reads from the leader's own state."""
+    """Serves reads from the leader's local state."""
 
     def agree(self, ctx: Context, command: Command) -> bool:
         if self.replica.state == "leader" and command[2] in READS:
@@ -189,26 +189,26 @@ class ReadsLocally(Server):
 
 
 class ReadsTooSoon(RaftReplica):
-    """Serves reads as soon as it leads, from what it knew to be committed before."""
+    """Serves reads immediately after its election, using a possibly stale commit index."""
 
     def sufficient(self) -> int:
         return self.commit
 
 
 class ReadsByLease(Server):
-    """Answers reads from the leader's own state as long as a majority has answered it lately."""
+    """Serves reads from the leader's local state if a majority has responded recently."""
 
     def agree(self, ctx: Context, command: Command) -> bool:
         replica = self.replica
-        heard = [name for name in replica.log.members if replica.state == "leader" and replica.is_heard(ctx, name)]
-        if command[2] in READS and replica.majority(heard) and replica.applied >= replica.first:
+        responsive = [name for name in replica.log.members if replica.state == "leader" and replica.is_heard(ctx, name)]
+        if command[2] in READS and replica.majority(responsive) and replica.applied >= replica.first:
             self.readable(ctx, command)
             return True
         return super().agree(ctx, command)
 
 
 class ReusesContext(ReadQueue):
-    """Gives a repeated read the context of its first try, so that old answers confirm it and all reads before it."""
+    """Reuses the first attempt's context for a retried read, so old responses confirm it and all earlier reads."""
 
     def lead(self, ctx: Context) -> None:
         self.contexts: dict[Data, int] = {}
@@ -219,7 +219,7 @@ class ReusesContext(ReadQueue):
 
 
 class ForgetsDuplicates(RaftStore):
-    """Carries out every command in the log."""
+    """Executes every command in the log, including duplicates."""
 
     def apply(self, command: Command) -> Scalar:
         client, number, f, key, value, expected = command
@@ -237,7 +237,7 @@ class ProposesDuplicates(Server):
 
 
 class AnswersByIndex(Server):
-    """Remembers at which index it has appended a request, and answers it with whatever is applied there."""
+    """Responds to a request with the output of the entry at its index, even if that entry has been replaced."""
 
     def __init__(self, peers: Sequence[str]) -> None:
         super().__init__(peers)
@@ -443,7 +443,7 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
         ),
     )
 }
-"""By name: what makes a server with the bug, and what it breaks."""
+"""The server factory and the description of each bug, by name."""
 
 CLIENTS = {"reuses-read-context": MemberClient}
-"""The bugs that are planted in a variant with clients of its own."""
+"""The client class of each bug that needs a special one."""

@@ -1,4 +1,4 @@
-"""Leader election (sections 5.2 and 5.4.1), with a vote before the vote (thesis, section 9.6)."""
+"""Leader election (sections 5.2 and 5.4.1), with pre-vote (thesis, section 9.6)."""
 
 from collections.abc import Sequence
 
@@ -9,15 +9,15 @@ from .replication import Replication
 
 
 class Election(Replication):
-    """Stands for election when no leader is heard, and votes."""
+    """Starts an election when the leader is silent, and votes for other candidates."""
 
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         super().__init__(peers, machine, service)
         self.votes: frozenset[str] = frozenset()
-        """Candidate: who has said yes to its request."""
+        """Candidate: the servers that have granted its current request."""
 
     def on_timer_election(self, ctx: Context) -> None:
-        """Nobody leads: ask whether one would be elected. Nobody's term changes, so that it disturbs nobody."""
+        """Start a pre-vote. It increments no term, so it cannot disrupt a working leader."""
         ctx.set_timer("election", self.patience(ctx))
         self.leader = None  # Even a non-member must stop redirecting clients to a silent leader.
         if self.may_stand():
@@ -32,7 +32,7 @@ class Election(Replication):
         return self.me in self.log.members or self.log.changed > self.commit
 
     def stand(self, ctx: Context) -> None:
-        """Begin a term, vote for oneself, and ask for the others' votes (section 5.2)."""
+        """Start an election: increment the term, vote for this server, and request votes (section 5.2)."""
         self.state, self.leader = "candidate", None
         self.term, self.voted_for = self.term + 1, self.me
         self.save_vote(ctx)
@@ -48,7 +48,7 @@ class Election(Replication):
         self.count(ctx, self.me)
 
     def count(self, ctx: Context, voter: str) -> None:
-        """Count a vote. With those of a majority, go on: from the question to the election, and then to lead."""
+        """Count a vote. A majority of pre-votes starts the election, and a majority of votes wins it."""
         self.votes |= {voter}
         if self.request is not None and self.majority(self.votes):
             pre, self.request = self.request.pre, None
@@ -74,9 +74,9 @@ class Election(Replication):
             self.count(ctx, src)
 
     def is_up_to_date(self, msg: RequestVote) -> bool:
-        """Whether the candidate's log has everything that may be committed here (section 5.4.1)."""
+        """Return whether the candidate's log is at least as up to date as this one (section 5.4.1)."""
         return (msg.last_term, msg.last_index) >= (self.log.last_term, self.log.last)
 
     def hears_leader(self, ctx: Context) -> bool:
-        """Whether there is a leader that this replica has heard less than the shortest timeout ago, or is itself."""
+        """Return whether this replica leads, or has heard from the leader within the minimum election timeout."""
         return self.leader is not None and (self.leader == self.me or ctx.now - self.heard < ELECTION[0])

@@ -35,13 +35,13 @@ class ReadQueue(RaftReplica):
         return self.state == "leader"
 
     def context(self, request: Data) -> int:
-        """The first message whose answers confirm the request. It must be sent after all reads in the queue came."""
+        """Return the first message number that can confirm the read. It must be sent after all queued reads arrived."""
         return self.asked
 
     def confirmed(self) -> int:
         answered = super().confirmed()
-        last = max((place for place, read in enumerate(self.reads) if read.asked <= answered), default=-1)
-        return max((self.reads[place].asked for place in range(last + 1)), default=answered)
+        last = max((index for index, read in enumerate(self.reads) if read.asked <= answered), default=-1)
+        return max((self.reads[index].asked for index in range(last + 1)), default=answered)
 
     def on_timer_heartbeat(self, ctx: Context) -> None:
         """Count a follower's silence in heartbeats, so that the leader's own pause is not part of it."""
@@ -53,7 +53,7 @@ class ReadQueue(RaftReplica):
 
 
 class Forwarder(Server):
-    """Forwards reads to the leader, which answers the client."""
+    """Forwards reads to the leader, which responds directly to the client."""
 
     def __init__(self, peers: Sequence[str], replica: type[ReadQueue] = ReadQueue) -> None:
         super().__init__(peers, replica)

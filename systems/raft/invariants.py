@@ -1,10 +1,10 @@
-"""Invariants that hold at every moment of a run: those of figure 3 of the paper, and more.
+"""Invariants that hold at every moment of a run, including the safety properties in figure 3 of the paper.
 
-All are folds over what the replicas have in memory after a handler. That need not be on a disk yet, so none of them
-relies on it before somebody else has heard of it.
+Each monitor observes a replica's in-memory state after a handler. That state may not be durable yet, so a monitor
+relies on it only after another node has learned of it.
 
-Most handlers change next to nothing, so each invariant finds out first whether there is anything new to it. It asks the
-server, not the message: one with a bug may change whatever it likes.
+Most handlers change little, so each monitor first checks for a relevant change. It inspects the server instead of the
+message, because a buggy server may change anything.
 """
 
 from collections.abc import Mapping
@@ -22,7 +22,7 @@ from .server import CHANGES, TRANSFER, Server
 
 
 class OneLeader:
-    """Election safety: at most one leader in a term. `state` is who has led in each."""
+    """Election safety: each term has at most one leader. `state` maps terms to leaders."""
 
     name = "one-leader"
     initial: ClassVar[dict[int, str]] = {}
@@ -49,7 +49,7 @@ class Votes(msgspec.Struct):
 
 
 class OneVote:
-    """Votes are counted only if they were cast, a server has one in a term, and it remembers one that was counted."""
+    """Only votes that were cast are counted, and a server never changes or forgets a counted vote within its term."""
 
     name = "one-vote"
     initial = Votes()
@@ -71,20 +71,20 @@ class OneVote:
 
     @staticmethod
     def count(state: Votes, candidate: RaftReplica) -> Votes | Broken:
-        """The state after a candidate has received a vote."""
+        """Record the votes that the candidate has counted. Return Broken if one was never cast."""
         elected = candidate.state == "leader"
         if not elected and (candidate.request is None or candidate.request.pre):
             return state
-        mine = (candidate.term, candidate.me)
+        expected_vote = (candidate.term, candidate.me)
         for voter in sorted(candidate.votes - {candidate.me}):
             cast = state.cast.get(voter, NO_VOTE)
-            if cast != mine and cast[0] <= candidate.term:
+            if cast != expected_vote and cast[0] <= candidate.term:
                 return Broken(
                     f"{candidate.me} counts a vote from {voter} in term {candidate.term} that was never cast",
                     "vote-never-cast",
                 )
             if state.counted.get(voter, NO_VOTE)[0] < candidate.term:
-                state.counted[voter] = mine
+                state.counted[voter] = expected_vote
         return state
 
 
@@ -121,7 +121,7 @@ class LogMatching:
 
 
 class Standing(msgspec.Struct, frozen=True):
-    """A server's log, as far as elections are concerned: who would get its vote, and whose it needs."""
+    """A copy of a server's log and membership. `last` is the (term, index) pair that elections compare."""
 
     base: int
     entries: list[Entry]
@@ -129,13 +129,13 @@ class Standing(msgspec.Struct, frozen=True):
     members: tuple[str, ...]
 
     def holds(self, index: int, term: int) -> bool:
-        """Whether the entry of that term is there at that index."""
-        at = index - self.base - 1
-        return at < 0 or (at < len(self.entries) and self.entries[at].term == term)
+        """Return whether the log has an entry with this index and term, or has compacted the index."""
+        offset = index - self.base - 1
+        return offset < 0 or (offset < len(self.entries) and self.entries[offset].term == term)
 
 
 class Committed(msgspec.Struct):
-    """The last entry that anybody takes for committed, and the logs of all."""
+    """The index and term of the last entry that any server considers committed, and every server's log."""
 
     upto: int = 0
     term: int = 0
@@ -143,11 +143,10 @@ class Committed(msgspec.Struct):
 
 
 class LeaderCompleteness:
-    """Whoever is elected has every committed entry.
+    """Leader completeness: every elected leader has all committed entries.
 
-    This looks one election ahead: a server without the last committed entry, but with a log that a majority of its
-    members would vote for, is as good as elected. In Raft there is none at any time: all that it takes to elect it is
-    that the others hear of nobody else for a while.
+    The check looks one election ahead. It fails if a server lacks the last committed entry, although a majority of its
+    members would vote for it. Raft must never reach that state, because message delays alone could elect that server.
     """
 
     name = "leader-completeness"
@@ -160,7 +159,7 @@ class LeaderCompleteness:
         if known is None or known.entries != log.entries or known.base != log.base:
             now = Standing(log.base, log.entries[:], (log.last_term, log.last), log.members)
             state.servers[node_id] = now
-            # With more entries than before it votes for fewer others; and with the committed one it may be elected.
+            # A newer log grants fewer votes, and a server that holds the committed entry is safe to elect.
             harmless = (known is None or known.last <= now.last) and now.holds(state.upto, state.term)
         elif replica.commit <= state.upto:
             return state
@@ -173,7 +172,7 @@ class LeaderCompleteness:
 
     @staticmethod
     def usurped(state: Committed) -> Broken | None:
-        """What is broken if somebody without the committed entry could be elected."""
+        """Return Broken if a server without the last committed entry could be elected."""
         for name, candidate in state.servers.items():
             if candidate.holds(state.upto, state.term):
                 continue
@@ -192,7 +191,7 @@ class LeaderCompleteness:
 
 
 class Matched(msgspec.Struct, frozen=True):
-    """A leader knows that a follower has its entries up to this one."""
+    """The leader of `term` knows that a follower's log matches up to the entry at `upto`, of term `entry_term`."""
 
     term: int
     upto: int
@@ -200,9 +199,9 @@ class Matched(msgspec.Struct, frozen=True):
 
 
 class Replicated:
-    """What a follower has said to have, it has for as long as that leader may count on it, restarts included.
+    """A follower keeps acknowledged entries, even across restarts, until it enters a later term.
 
-    `state` is the latest that a leader knows of each follower.
+    `state` holds each follower's latest acknowledgment that a leader has received.
     """
 
     name = "replicated"
@@ -232,9 +231,9 @@ class Replicated:
 
 
 class CommitInLog:
-    """Nobody takes for committed what is not in its log, nor ceases to, nor applies what it does not take for such.
+    """The commit index stays within the log and never decreases, and only committed entries are applied.
 
-    `state` is how far each server has come since its last start.
+    `state` holds each server's commit index, which a restart may reset.
     """
 
     name = "commit-in-log"
@@ -261,9 +260,9 @@ class CommitInLog:
 
 
 class Applied(msgspec.Struct):
-    """The entries that anybody has applied and not everybody has forgotten; how far each server is.
+    """The applied commands by index, without compacted entries, and each server's last applied index.
 
-    `requested` are the numbers of all requests that a client has sent to any server.
+    `requested` holds the numbers of all key-value requests that any server has received.
     """
 
     commands: dict[int, Data] = {}
@@ -315,9 +314,9 @@ class Machine(msgspec.Struct, frozen=True):
 
 
 class SameState:
-    """Servers that have applied the same entries hold the same values, the same duplicate table, the same members.
+    """Servers that have applied the same entries have the same values, duplicate table and membership.
 
-    `state` are the states of the machine that were seen, by the last entry applied.
+    `state` maps each index to the first state observed after it.
     """
 
     name = "same-state"
@@ -338,17 +337,17 @@ class SameState:
             return state
         if known.data == store.data and known.replies == store.replies and known.members == members:
             return state
-        what = difference(store, known.data, known.replies) or f"members: ({', '.join(members)})"
+        mismatch = difference(store, known.data, known.replies) or f"members: ({', '.join(members)})"
         return Broken(
-            f"after entry {index}, {node_id} and {known.server} have different states: {what}", "states-differ"
+            f"after entry {index}, {node_id} and {known.server} have different states: {mismatch}", "states-differ"
         )
 
 
 class OneChange:
-    """A leader changes the members only after the change before is committed, and an entry of its own term.
+    """A leader changes the membership only after committing the previous change and an entry in its term.
 
-    Without either, two majorities may decide that know nothing of each other (thesis, section 4.1, and its erratum:
-    Ongaro on the mailing list of Raft, "bug in single-server membership changes", 2015).
+    Otherwise two disjoint majorities are possible (thesis, section 4.1, and its erratum: Ongaro, "bug in single-server
+    membership changes", Raft mailing list, 2015).
     """
 
     name = "one-change"
@@ -387,7 +386,7 @@ MONITORS: tuple[Monitor, ...] = (
 
 
 def forget(table: dict[Any, Any], first: object) -> None:
-    """Drop what comes before the first entry that a server still has, if the oldest that is known does."""
+    """Delete the keys below `first`. To save time, do nothing unless the oldest key is among them."""
     if table and next(iter(table)) < first:
         for old in [key for key in table if key < first]:
             del table[old]

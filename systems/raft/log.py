@@ -7,11 +7,10 @@ from .messages import Entry, Snapshot
 
 
 class Log:
-    """Entries from `base + 1` on; those before are committed, and forgotten because a snapshot has their effect.
+    """The entries from index `base + 1` on. Earlier entries are committed, and have been compacted into a snapshot.
 
-    A kill may keep any first part of what is written here, and whatever it keeps must be a log that the replica might
-    have had. Entries are therefore written from the first to the last, and those that conflict with a leader's are
-    deleted from the last to the first, before others are written in their place.
+    A kill may keep any prefix of the writes, and each prefix must leave a valid log. Entries are therefore written in
+    ascending order, and conflicting entries are deleted in descending order before they are replaced.
     """
 
     def __init__(self, members: Sequence[str]) -> None:
@@ -21,7 +20,7 @@ class Log:
         """The index of the last entry."""
         self.entries: list[Entry] = []
         self.configurations = [(0, tuple(members))]
-        """The members of the group and the entries that made them so, the present ones last."""
+        """The (index, members) of each configuration, with the current one last."""
 
     @property
     def last_term(self) -> int:
@@ -47,17 +46,22 @@ class Log:
         return self.base_term if index == self.base else self.entries[index - self.base - 1].term
 
     def since(self, index: int, limit: int) -> tuple[Entry, ...]:
-        """The entries from the index on, so many at most."""
+        """Return up to `limit` entries, starting at `index`."""
         start = index - self.base - 1
         return tuple(self.entries[start : start + limit])
 
     def holds(self, index: int, term: int) -> bool:
-        """Whether the entry of that term is here at that index. What is committed is the same everywhere."""
+        """Return whether the log has an entry with this index and term. Compacted entries are committed, so they always
+        match.
+        """
         return index <= self.base or (index <= self.last and self.entries[index - self.base - 1].term == term)
 
     def conflict(self, index: int) -> int:
-        """Where a leader should try next whose entry at the index is not here: the first entry of the term that is
-        here instead, since the leader may well lack all of them; or the end of the log (section 5.3)."""
+        """Return the index that the leader should try next after a mismatch at `index` (section 5.3).
+
+        If the log is too short, this is its end. Otherwise it is the first entry of the conflicting term, because the
+        leader may lack all entries of that term.
+        """
         if index > self.last:
             return self.last + 1
         first = index
@@ -66,7 +70,7 @@ class Log:
         return first
 
     def members_at(self, index: int) -> tuple[str, ...]:
-        """Who the members were after the entry at this index."""
+        """Return the membership as of the entry at this index."""
         changed, members = self.configurations[-1]
         if changed > index:
             members = next(members for changed, members in reversed(self.configurations) if changed <= index)
@@ -90,7 +94,7 @@ class Log:
             self.configurations.pop()
 
     def forget(self, storage: Storage, upto: int) -> None:
-        """Remove the entries up to this index, all of which a snapshot stands for."""
+        """Discard the entries up to this index, which a snapshot must cover."""
         if upto <= self.base:
             return
         self.configurations = [
@@ -104,7 +108,7 @@ class Log:
         self.base = upto
 
     def install(self, storage: Storage, snapshot: Snapshot) -> None:
-        """Begin with the snapshot, which is on the disk; entries after it are kept if they follow on it (section 7)."""
+        """Make a stored snapshot the log's base. Keep later entries only if the log matches it (section 7)."""
         if self.holds(snapshot.index, snapshot.term):
             self.forget(storage, snapshot.index)
             return
@@ -114,7 +118,7 @@ class Log:
         self.configurations = [(snapshot.index, snapshot.members)]
 
     def load(self, storage: Storage, snapshot: Snapshot) -> None:
-        """Read what is on the disk: what a snapshot left over, too, if its replica was killed while it took it."""
+        """Load the entries from disk, and discard any that the snapshot supersedes, as a kill may leave behind."""
         stored = sorted(int(key.removeprefix("entry/")) for key in storage.keys("entry/"))
         self.base = self.last = stored[0] - 1 if stored else snapshot.index
         self.base_term = snapshot.term

@@ -6,16 +6,16 @@ from ..node import Message
 from ..replicated import Data
 
 HEARTBEAT = 50 * MILLISECOND
-"""How often a leader says that it leads (nanoseconds)."""
+"""The heartbeat interval (nanoseconds)."""
 
 ELECTION = (150 * MILLISECOND, 300 * MILLISECOND)
-"""A replica that hears nothing of a leader for a time between these stands for election (nanoseconds)."""
+"""The range of the random election timeout (nanoseconds)."""
 
 BATCH = 16
 """How many entries a message carries at most."""
 
 COMPACT = 6
-"""A snapshot is taken when so many entries were applied since the last one: few, so that short runs see many."""
+"""The number of applied entries between snapshots. It is small so that short runs take many snapshots."""
 
 NOOP = None
 """The command that does nothing: a leader begins its term with it (section 8)."""
@@ -39,7 +39,7 @@ class Snapshot(Message):
 
 
 class Outdated(Message):
-    """The answer to whoever asks in an earlier term than mine, which is this."""
+    """Rejects a request from an outdated term. `term` is the sender's current term."""
 
     term: int
 
@@ -48,9 +48,9 @@ class Outdated(Message):
 
 
 class RequestVote(Message):
-    """Vote for me in this term; `last_index` and `last_term` are those of my last entry.
+    """Requests a vote in `term`. `last_index` and `last_term` identify the candidate's last entry.
 
-    With `pre` it is only a question: would you? (thesis, section 9.6)
+    With `pre`, it requests a non-binding pre-vote (thesis, section 9.6).
     """
 
     term: int
@@ -60,14 +60,14 @@ class RequestVote(Message):
 
 
 class Vote(Message):
-    """You have my vote in this term; with `pre`, you would have it."""
+    """Grants a vote in `term`, or a pre-vote if `pre` is set."""
 
     term: int
     pre: bool
 
 
 class TimeoutNow(Message):
-    """You are the leader that I want after me: stand for election at once (thesis, section 3.10)."""
+    """Tells the leader's chosen successor to start an election immediately (thesis, section 3.10)."""
 
     term: int
 
@@ -76,9 +76,9 @@ class TimeoutNow(Message):
 
 
 class AppendEntries(Message):
-    """Append these entries after the one at `prev_index`. Those up to `commit` are committed.
+    """Entries to append after `prev_index`, and the leader's commit index.
 
-    `number` counts the messages of this leader to its followers; answers repeat it.
+    `number` is the leader's message sequence number, which the response echoes.
     """
 
     term: int
@@ -90,7 +90,7 @@ class AppendEntries(Message):
 
 
 class InstallSnapshot(Message):
-    """Your next entry is one that I have no more: take this state instead (section 7)."""
+    """A snapshot for a follower whose next entry the leader has already compacted (section 7)."""
 
     term: int
     snapshot: Snapshot
@@ -98,7 +98,7 @@ class InstallSnapshot(Message):
 
 
 class Appended(Message):
-    """My log agrees with yours up to `match`."""
+    """Acknowledges that the follower's log matches the leader's up to index `match`."""
 
     term: int
     match: int
@@ -106,7 +106,7 @@ class Appended(Message):
 
 
 class Conflict(Message):
-    """My log differs from yours at `prev_index`: try again after the entries before `index`."""
+    """Reports that the follower's log does not match at `prev_index`. The leader should resend from `index`."""
 
     term: int
     prev_index: int

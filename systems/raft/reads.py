@@ -14,13 +14,13 @@ class ReadService(Service, Protocol):
     """A service that reads its machine without commands."""
 
     def readable(self, ctx: Context, request: Any) -> None:
-        """The machine has everything that was committed when the request was made: answer it from there, now."""
+        """Serve the read now. The state machine has applied every entry that was committed when the read arrived."""
         ...
 
 
 @dataclass
 class Read:
-    """A request that waits for answers to messages from this number on, and for an entry to be applied."""
+    """A read that waits until a majority acknowledges message number `asked` or later, and `index` is applied."""
 
     asked: int
     index: int
@@ -28,14 +28,14 @@ class Read:
 
 
 class Reads(Membership):
-    """Lets the service read when a majority has confirmed that no other leader had been elected before it asked."""
+    """Serves a read once a majority has confirmed that this replica was still the leader when the read arrived."""
 
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         super().__init__(peers, machine, service)
         self.reads: deque[Read] = deque()
 
     def read(self, ctx: Context, request: Data) -> bool:
-        """Have the service, a `ReadService`, called when it may read. False if this replica does not lead."""
+        """Queue a read, and call `ReadService.readable` once it is safe. Return False if this is not the leader."""
         if self.state == "leader":
             self.asked = self.confirming()
             self.reads.append(Read(self.asked, self.sufficient(), request))
@@ -44,22 +44,22 @@ class Reads(Membership):
         return self.state == "leader"
 
     def confirming(self) -> int:
-        """The first message whose answer shows that nobody else had been elected by now."""
+        """Return the next message number. Only responses from that number on can confirm the leadership as of now."""
         return self.sent + 1
 
     def sufficient(self) -> int:
-        """The entry up to which everything that is committed now is sure to be.
+        """Return the read index, which covers every entry that is committed now.
 
-        What was committed in earlier terms is known to a leader only with the first entry of its own.
+        A new leader knows which earlier entries are committed only after committing the first entry of its term.
         """
         return max(self.commit, self.first)
 
     def confirmed(self) -> int:
-        """The latest message that a majority has answered."""
+        """Return the highest message number that a majority has acknowledged."""
         return self.known_to_majority(self.asked, [follower.answered for follower in self.followers.values()])
 
     def serve(self, ctx: Context) -> None:
-        """Serve what a majority has confirmed and the machine has reached."""
+        """Serve the queued reads that are confirmed and whose read index has been applied."""
         confirmed = self.confirmed()
         while self.reads and self.reads[0].asked <= confirmed and self.reads[0].index <= self.applied:
             cast(ReadService, self.service).readable(ctx.outer, self.reads.popleft().request)

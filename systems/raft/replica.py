@@ -8,10 +8,10 @@ from .reads import Reads
 
 
 class RaftReplica(Reads):
-    """One replica of the machine. `peers` are the group's members at first, by name; `reconfigure` changes them."""
+    """One replica of the state machine. `peers` names the initial members, which `reconfigure` can change."""
 
     def answered(self, ctx: Context) -> None:
-        """A follower has answered: what each section has waited for may be possible now."""
+        """Advance commits, leadership transfer, this leader's removal and reads after a follower's response."""
         super().answered(ctx)
         if self.successor is not None:
             self.hand_over(ctx)

@@ -1,4 +1,4 @@
-"""Log replication (sections 5.3 and 5.4.2): a leader has the others' logs agree with its own."""
+"""Log replication (sections 5.3 and 5.4.2): the leader makes its followers' logs match its own."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -21,22 +21,22 @@ from .snapshots import Snapshots
 
 @dataclass
 class Follower:
-    """What a leader knows of a follower; times are those of the leader's clock, in nanoseconds."""
+    """The leader's record of a follower's progress."""
 
     next: int
-    """The entry to be sent next."""
+    """The index of the next entry to send (the paper's nextIndex)."""
     heard: int
-    """When it last answered."""
+    """The time of its last response, on the leader's clock (nanoseconds)."""
     match: int = 0
-    """The highest entry that is known to be replicated there."""
+    """The highest index known to be replicated on it (the paper's matchIndex)."""
     answered: int = 0
-    """The latest of the leader's messages that it has answered, by number."""
+    """The highest message number that it has responded to."""
     awaited: int = 0
-    """The message that it must answer before it is sent more, 0 if there is none."""
+    """The number of the in-flight message that blocks further entries, or 0."""
 
 
 class Replication(Snapshots):
-    """Appends commands to the log while it leads, and what the leader sends while it follows."""
+    """Replicates commands as the leader, and appends the leader's entries as a follower."""
 
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         super().__init__(peers, machine, service)
@@ -45,14 +45,14 @@ class Replication(Snapshots):
         self.first = 0
         """Leader: the index of the first entry of its term."""
         self.sent = 0
-        """Leader: how many messages it has sent to followers in this term; they are numbered."""
+        """Leader: the sequence number of the last message sent to a follower in this term."""
         self.asked = 0
-        """Leader: the first message whose answer proves to the latest read that this replica still leads."""
+        """Leader: the first message number whose responses can confirm the latest read."""
 
     # Leader
 
     def lead(self, ctx: Context) -> None:
-        """Begin to lead, with an entry of one's own term: with it, everything before is committed (section 8)."""
+        """Become the leader and append a no-op. Committing it also commits all earlier entries (section 8)."""
         self.state, self.leader = "leader", self.me
         ctx.cancel_timer("election")
         self.followers = {}
@@ -73,9 +73,9 @@ class Replication(Snapshots):
         return self.state == "leader"
 
     def append(self, ctx: Context, entry: Entry) -> None:
-        """Append an entry to the log, and send it to whoever has nothing to answer.
+        """Append an entry, and replicate to the followers that have no message in flight.
 
-        It counts at once as replicated here, since nothing that is sent now leaves before it is on the disk.
+        The local copy counts toward the majority immediately, because messages are held until it is durable.
         """
         self.log.append(ctx.storage, entry)
         self.save_log(ctx)
@@ -86,7 +86,7 @@ class Replication(Snapshots):
             ctx.set_timer("alone", 0)
 
     def track_members(self, ctx: Context) -> None:
-        """The followers are the other members as of now. A new one is sent the last entry first."""
+        """Update `followers` to the current membership. Replication to a new follower starts at the last entry."""
         self.followers = {
             member: self.followers.get(member) or Follower(next=max(1, self.log.last), heard=ctx.now)
             for member in self.log.members
@@ -94,19 +94,18 @@ class Replication(Snapshots):
         }
 
     def on_timer_alone(self, ctx: Context) -> None:
-        """A group of one: what it has appended is on the disk now."""
+        """Commit in a single-member group, now that the appended entries are durable."""
         if self.state == "leader":
             self.answered(ctx)
 
     def replicate(self, ctx: Context) -> None:
-        """Send what is new."""
         for name, follower in self.followers.items():
             self.send_news(ctx, name, follower)
 
     def send_news(self, ctx: Context, name: str, follower: Follower) -> None:
-        """Send what the follower lacks, or just ask whether it still follows, if a read wants to know.
+        """Send the follower its missing entries or a snapshot, or an empty AppendEntries to confirm a read.
 
-        One message at a time: what comes meanwhile goes with the next one.
+        Only one such message is in flight per follower. Entries appended meanwhile are batched into the next one.
         """
         if follower.awaited or (follower.next > self.log.last and follower.answered >= self.asked):
             return
@@ -123,7 +122,7 @@ class Replication(Snapshots):
         ctx.send(name, AppendEntries(self.term, prev, self.log.term(prev), entries, self.commit, self.sent))
 
     def on_timer_heartbeat(self, ctx: Context) -> None:
-        """Say that one leads, without any entries. An answer ends the wait for those that were lost, too."""
+        """Send heartbeats. A response also unblocks replication to a follower whose in-flight message was lost."""
         if not self.majority([name for name in self.log.members if self.is_heard(ctx, name)]):
             self.follow(ctx, None)  # no majority responds, so let another server lead (thesis, section 6.2)
             return
@@ -132,7 +131,7 @@ class Replication(Snapshots):
         ctx.set_timer("heartbeat", HEARTBEAT)
 
     def is_heard(self, ctx: Context, name: str) -> bool:
-        """Whether the member has answered lately."""
+        """Return whether the member is this server, or has responded within the maximum election timeout."""
         return name == self.me or ctx.now - self.followers[name].heard <= ELECTION[-1]
 
     def on_Appended(self, ctx: Context, src: str, msg: Appended) -> None:
@@ -152,7 +151,7 @@ class Replication(Snapshots):
             self.send_news(ctx, src, follower)
 
     def answering(self, ctx: Context, src: str, msg: Appended | Conflict) -> Follower | None:
-        """The follower that answers, None if this replica does not lead any more in the term in which it asked."""
+        """Record a response and return its follower. Return None if it is not from a follower in this leader's term."""
         follower = self.followers.get(src) if self.state == "leader" and msg.term == self.term else None
         if follower is not None:
             follower.heard = ctx.now
@@ -163,7 +162,7 @@ class Replication(Snapshots):
         return follower
 
     def answered(self, ctx: Context) -> None:
-        """A follower has answered: commit what a majority has."""
+        """Commit the entries that a majority has replicated. Called after each response from a follower."""
         if self.commit < self.log.last:
             matches = [follower.match for follower in self.followers.values()]
             index = self.known_to_majority(self.log.last, matches)
@@ -171,7 +170,7 @@ class Replication(Snapshots):
                 self.commit_upto(ctx, index)
 
     def may_commit(self, index: int) -> bool:
-        """Whether an entry is of this term; those of earlier terms are committed with it only (section 5.4.2)."""
+        """Return whether the entry is from this term. Older entries are only committed indirectly (section 5.4.2)."""
         return self.log.term(index) == self.term
 
     # Follower
@@ -192,13 +191,13 @@ class Replication(Snapshots):
         ctx.send(src, Appended(self.term, match, msg.number))
 
     def committed_here(self, commit: int, match: int) -> int:
-        """What is committed of this log if the leader has committed so far: behind `match`, it may differ."""
+        """Cap the leader's commit index at `match`, beyond which this log may differ from the leader's."""
         return commit if commit < match else match
 
     def store(self, ctx: Context, prev: int, entries: tuple[Entry, ...]) -> None:
-        """Append what is not there yet. Only an entry that conflicts is removed, and those after it.
+        """Append the missing entries, truncating the log only at a conflict.
 
-        The message may be late: what it does not reach is not its to judge.
+        The message may be delayed, so entries beyond its end must otherwise be kept.
         """
         for index, entry in enumerate(entries, prev + 1):
             if not self.log.holds(index, entry.term):

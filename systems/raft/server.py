@@ -1,4 +1,4 @@
-"""A server of the key-value service: the store, and the replica that keeps it in step with the others."""
+"""A key-value server, which combines the store with a Raft replica."""
 
 from collections.abc import Callable, Sequence
 
@@ -18,7 +18,7 @@ REJECTED = "rejected"
 
 
 class RaftStore(Store):
-    """The store, to which a change of the members is a command without effect."""
+    """A store that also accepts membership commands, which leave its values unchanged."""
 
     def execute(self, f: str, key: Scalar, value: Scalar, expected: Scalar) -> Scalar:
         """Execute an operation and return its output, without checking for duplicates."""
@@ -42,7 +42,7 @@ class Server(KeyValueServer):
         return self.replica.role()
 
     def probe(self) -> dict[str, object]:
-        """The state that the cases of the lab look at."""
+        """Return the state that the lab's cases inspect."""
         replica, log = self.replica, self.replica.log
         committed = log.term(replica.commit) if log.base <= replica.commit <= log.last else 0
         return {
@@ -54,7 +54,7 @@ class Server(KeyValueServer):
         }
 
     def agree(self, ctx: Context, command: Command) -> bool:
-        """Reads need no entry in the log; `join`, `leave` and `transfer` say which server is meant."""
+        """Dispatch a command. Reads bypass the log. For `join`, `leave` and `transfer`, the value is a server name."""
         client, number, f, _, server, _ = command
         inner = ctx.sub(LOG)
         if f in READS:
@@ -74,6 +74,6 @@ class Server(KeyValueServer):
         return super().agree(ctx, command)
 
     def readable(self, ctx: Context, request: Command) -> None:
-        """Answer a read from the store."""
+        """Serve a read from the local store."""
         client, number, f, key, *_ = request
         ctx.send(client, Reply(number, self.store.execute(f, key, None, None)))

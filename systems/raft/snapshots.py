@@ -6,7 +6,7 @@ from .state import State
 
 
 class Snapshots(State):
-    """Takes snapshots of the machine, and those of a leader that has forgotten what this replica lacks."""
+    """Takes snapshots of the state machine, and installs snapshots from the leader."""
 
     def commit_upto(self, ctx: Context, index: int) -> None:
         super().commit_upto(ctx, index)
@@ -14,15 +14,14 @@ class Snapshots(State):
             self.compact(ctx)
 
     def compact(self, ctx: Context) -> None:
-        """Take a snapshot, and forget the entries up to the one before: others may be a little behind.
+        """Take a snapshot. Discard the log only up to the previous snapshot, because followers may lag slightly.
 
-        Nothing depends on when it reaches the disk. Writes arrive there in order, so that no entry is deleted before
-        the snapshot that stands for it is there.
+        No sync is needed. Writes reach the disk in order, so an entry is never deleted before its snapshot is stored.
         """
-        settled, term = self.snapshot.index, self.log.term(self.applied)
+        previous_index, term = self.snapshot.index, self.log.term(self.applied)
         self.snapshot = Snapshot(self.applied, term, self.log.members_at(self.applied), self.machine.snapshot())
         ctx.storage.put("snapshot", self.snapshot)
-        self.log.forget(ctx.storage, settled)
+        self.log.forget(ctx.storage, previous_index)
 
     def on_InstallSnapshot(self, ctx: Context, src: str, msg: InstallSnapshot) -> None:
         if not self.in_term(ctx, src, msg.term):
@@ -33,7 +32,7 @@ class Snapshots(State):
         ctx.send(src, Appended(self.term, msg.snapshot.index, msg.number))
 
     def install(self, ctx: Context, snapshot: Snapshot) -> None:
-        """Take over a snapshot of what is committed beyond this replica's knowledge."""
+        """Persist and restore a snapshot that is ahead of this replica's commit index."""
         ctx.storage.put("snapshot", snapshot)
         self.log.install(ctx.storage, snapshot)
         self.restore(snapshot)

@@ -10,7 +10,7 @@ from .messages import ELECTION, Outdated, RequestVote, Snapshot
 
 
 class State(Node):
-    """The state of a replica. What must survive a crash is on its disk before anybody hears of it."""
+    """The state of a replica. The term, vote and log are synced before any message that depends on them is sent."""
 
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         self.me = ""
@@ -28,11 +28,11 @@ class State(Node):
         """The entries up to this one were applied to the machine."""
         self.state: Literal["follower", "candidate", "leader"] = "follower"
         self.leader: str | None = None
-        """Who leads in this term, as far as this replica knows."""
+        """The leader of this term, if known."""
         self.heard = 0
         """When it last heard from that leader (its own clock, nanoseconds)."""
         self.request: RequestVote | None = None
-        """Candidate: what it asks of the others."""
+        """Candidate: its pending vote or pre-vote request."""
         self.open: set[Data] = set()
         """Leader: the commands in its log that are not applied yet."""
 
@@ -56,7 +56,7 @@ class State(Node):
         return 2 * sum(member in servers for member in members) > len(members)
 
     def known_to_majority(self, mine: int, others: list[int]) -> int:
-        """The highest number that more than half of the members have reached: this one's, and those of the others."""
+        """Return the highest value that a majority of members has reached. `mine` counts only for a member."""
         reached = [mine, *others] if self.me in self.log.members else [*others]
         reached.sort()
         return reached[(len(reached) - 1) // 2]
@@ -64,7 +64,7 @@ class State(Node):
     # Terms (section 5.1)
 
     def in_term(self, ctx: Context, src: str, term: int) -> bool:
-        """Whether a request belongs to the present term. A later term is entered; an earlier one is told of this."""
+        """Adopt a request's term if it is higher, or reject it if it is lower. Return whether to handle the request."""
         if term > self.term:
             self.enter(ctx, term)
         elif term < self.term:
@@ -76,13 +76,13 @@ class State(Node):
             self.enter(ctx, msg.term)
 
     def enter(self, ctx: Context, term: int) -> None:
-        """A later term has begun: follow whoever leads in it, and vote for nobody yet."""
+        """Enter a higher term as a follower that has not voted."""
         self.term, self.voted_for = term, None
         self.save_vote(ctx)
         self.follow(ctx, None)
 
     def follow(self, ctx: Context, leader: str | None) -> None:
-        """Be a follower, of the leader if it is known, and wait some time for it."""
+        """Become a follower of `leader` (None if unknown), and reset the election timer."""
         if self.state == "leader":
             self.step_down(ctx)
         self.state, self.request = "follower", None
@@ -90,18 +90,18 @@ class State(Node):
         ctx.set_timer("election", self.patience(ctx))
 
     def step_down(self, ctx: Context) -> None:
-        """Lead no more."""
+        """Discard the state that only a leader needs."""
         self.open.clear()
 
     def patience(self, ctx: Context) -> int:
-        """How long to wait for a leader this time, nanoseconds."""
+        """Return a random election timeout in nanoseconds."""
         shortest, longest = ELECTION
         return shortest + ctx.random.randrange(longest - shortest + 1)
 
     # The machine (section 5.3)
 
     def commit_upto(self, ctx: Context, index: int) -> None:
-        """The entries up to this one are committed: apply them in order."""
+        """Advance the commit index, and apply the newly committed entries in order."""
         if index > self.commit:
             self.commit = index
         while self.applied < self.commit:
@@ -112,7 +112,7 @@ class State(Node):
                 self.service.applied(ctx.outer, command, self.machine.apply(command))
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Take over the state of a snapshot that is on the disk."""
+        """Restore the state machine from a stored snapshot."""
         self.snapshot = snapshot
         self.machine.restore(snapshot.state)
         self.commit = self.applied = snapshot.index
@@ -120,10 +120,10 @@ class State(Node):
     # The disk
 
     def save_vote(self, ctx: Context) -> None:
-        """Write down term and vote."""
+        """Persist the term and the vote."""
         ctx.storage.put("term", (self.term, self.voted_for))
         ctx.storage.sync()
 
     def save_log(self, ctx: Context) -> None:
-        """Have what was done to the log on the disk before anybody hears of it."""
+        """Sync the log. This handler's messages are held until the sync completes."""
         ctx.storage.sync()

@@ -1,4 +1,4 @@
-"""The Raft key-value store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the Raft store: its nodes, fault model, monitors and bugs."""
 
 from dataclasses import replace
 from functools import partial
@@ -15,9 +15,9 @@ from .server import FEWEST, Server
 
 
 def deploy(servers: int, bug: str | None, administered: bool = False) -> Deployment:
-    """The given number of servers, s1, s2, …, all of them members at first; if `administered`, not for ever.
+    """Deploy the initial members s1, s2, … With `administered`, add an administrator that changes the membership.
 
-    Raises UsageError if there is no planted bug of that name.
+    Raise UsageError for an unknown bug.
     """
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"raft has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")

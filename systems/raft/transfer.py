@@ -14,10 +14,10 @@ class Transfer(Election):
     def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
         super().__init__(peers, machine, service)
         self.successor: str | None = None
-        """Leader: who is to lead next. Nothing is appended until that one leads, or has had its time."""
+        """Leader: the target of a transfer. Proposals are rejected until the transfer completes or times out."""
 
     def transfer(self, ctx: Context, successor: str) -> bool:
-        """Hand over to another member, if all goes well. False if this replica does not lead: nothing was done."""
+        """Start a best-effort transfer to another member. Return False if this replica is not the leader."""
         if self.state == "leader" and successor in self.followers:
             self.successor = successor
             ctx.set_timer("transfer", ELECTION[-1])
@@ -25,12 +25,12 @@ class Transfer(Election):
         return self.state == "leader"
 
     def hand_over(self, ctx: Context) -> None:
-        """Tell the successor to stand for election as soon as its log has everything."""
+        """Tell the successor to start an election if its log is up to date."""
         if self.successor in self.followers and self.followers[self.successor].match == self.log.last:
             ctx.send(self.successor, TimeoutNow(self.term))
 
     def on_timer_transfer(self, ctx: Context) -> None:
-        """The successor was not elected in time: go on leading."""
+        """Abandon the transfer, because the successor was not elected in time."""
         self.successor = None
 
     def step_down(self, ctx: Context) -> None:
