@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with shards that move, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in shard migration, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from functools import partial
@@ -16,7 +16,7 @@ from .store import CONFIGURE, FORGET, RECEIVE, ShardStore
 
 
 class MovesWithoutDuplicates(GroupServer):
-    """Sends the values of a shard, and keeps the duplicate table."""
+    """Transfers a shard's values without its duplicate table."""
 
     def hand_over(self, ctx: Context, number: int, shard: int) -> None:
         items, _ = self.store.leaving[number, shard]
@@ -25,7 +25,7 @@ class MovesWithoutDuplicates(GroupServer):
 
 
 class ServesAtOnce(ShardStore):
-    """Serves what it owns from the moment of the change of configuration on."""
+    """Serves a newly assigned shard before its data arrives."""
 
     def await_(self, shard: int) -> None:
         super().await_(shard)
@@ -33,7 +33,7 @@ class ServesAtOnce(ShardStore):
 
 
 class ServesOn(ShardStore):
-    """Gives a shard away, and goes on serving it."""
+    """Keeps serving a shard after handing it off."""
 
     def give_away(self, new: Configuration, shard: int) -> None:
         kept = self.shards[shard]
@@ -67,7 +67,7 @@ class TakesAny(ShardStore):
 
 
 class BelievesAnyMaster(GroupServer):
-    """Goes by what any server of the master takes for the newest configuration."""
+    """Adopts the newest configuration of any master replica, even a lagging one."""
 
     def wanted(self) -> int:
         return NEWEST
@@ -78,7 +78,7 @@ class BelievesAnyMaster(GroupServer):
 
 
 class HandsOverEarly(GroupServer):
-    """Hands shards over when it hears of a configuration, not when its log has come to it."""
+    """Hands off shards on receiving a configuration, before that configuration is applied from the log."""
 
     def on_Configuration(self, ctx: Context, src: str, msg: Configuration) -> None:
         super().on_Configuration(ctx, src, msg)
@@ -105,7 +105,7 @@ class NeverDeletes(ShardStore):
 
 
 class ReceivesAnything(ShardStore):
-    """Takes any shard that it owns over what it has."""
+    """Overwrites a shard that it owns with any transfer of that shard."""
 
     def receive(self, number: int, shard: int, contents: Snapshot) -> bool:
         if self.configuration.owners[shard] != self.group:
@@ -117,7 +117,7 @@ class ReceivesAnything(ShardStore):
 
 
 class AcceptsLateTransfers(GroupServer):
-    """Receives whatever arrives, once more too."""
+    """Proposes every transfer, including late and duplicate ones."""
 
     def on_Transfer(self, ctx: Context, src: str, msg: Transfer) -> None:
         if self.store.has_received(msg.number, msg.shard):
@@ -126,7 +126,7 @@ class AcceptsLateTransfers(GroupServer):
 
 
 class ChecksOnce(ShardStore):
-    """Carries out whatever is in the log: whether the shard is served was looked at when the request came."""
+    """Executes logged requests without rechecking that it still serves their shard."""
 
     def do(self, request: Requested) -> bool:
         self.shards.setdefault(shard_of(request[3]), Store()).apply(request)
@@ -153,14 +153,14 @@ class Overlaps(GroupServer):
 
 
 class ForgetsMoves(ShardStore):
-    """Leaves out of its snapshots what it has yet to hand over."""
+    """Loses its outgoing shards when it restores a snapshot."""
 
     def restore(self, snapshot: tuple[object, ...]) -> None:
         super().restore((*snapshot[:-1], ()))
 
 
 class ReadsLocally(GroupServer):
-    """Any server of the group answers reads from its own state."""
+    """Serves reads from local state, even as a follower."""
 
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         if msg.f in ("get", "read") and self.serves(msg):
@@ -171,7 +171,7 @@ class ReadsLocally(GroupServer):
 
 
 class Shuffles(ShardMaster):
-    """Deals the shards out anew with every join and leave."""
+    """Reassigns all shards on every join and leave."""
 
     def following(self, f: str, argument: Argument) -> Configuration | None:
         new = super().following(f, argument)
@@ -204,7 +204,7 @@ class SnapshotsWithoutDuplicates(ShardStore):
 
 
 Servers: TypeAlias = tuple[Callable[..., GroupServer], Callable[..., MasterServer]]
-"""What makes a server of a group, and one of the master."""
+"""The factories for a group server and a master server."""
 
 PLANTED: dict[str, tuple[Servers, Bug]] = {
     bug.name: (servers, bug)
@@ -338,4 +338,4 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
         ),
     )
 }
-"""By name: what makes the servers with the bug, and what it breaks."""
+"""The server factories and the description of each bug, by name."""

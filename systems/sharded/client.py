@@ -1,4 +1,4 @@
-"""The client: it knows which group to ask from the shard master, and asks the master again when that is wrong."""
+"""The client, which routes requests by a cached configuration and refreshes it from the shard master."""
 
 from collections.abc import Mapping, Sequence
 
@@ -13,10 +13,10 @@ ORDERS = frozenset({"join", "leave", "move", "query"})
 
 
 class ShardClient(ClientNode):
-    """Asks until it is answered. `groups` are the servers by the name of their group, for who orders one to join.
+    """Retries until it gets a response. `groups` lists each group's servers, for use in `join` requests.
 
-    Operations: those of systems/key_value.py and, for the shard master, `join` and `leave` (input: a group), `move`
-    (input: shard, group) and `query` (input: the number of a configuration).
+    It supports the operations of systems/key_value.py, and the shard master's `join` and `leave` (input: a group),
+    `move` (input: shard, group) and `query` (input: a configuration number).
     """
 
     def __init__(self, masters: Sequence[str], groups: Mapping[str, Sequence[str]]) -> None:
@@ -24,7 +24,7 @@ class ShardClient(ClientNode):
         self.groups = {name: tuple(servers) for name, servers in groups.items()}
         self.configuration = FIRST
         self.leaders: dict[tuple[str, ...], str] = {}
-        """Who leads, as far as the client knows, by all servers of the group."""
+        """The presumed leader of each group, keyed by the group's servers."""
         self.op: Invocation | None = None
         self.request: Message | None = None
 
@@ -34,24 +34,24 @@ class ShardClient(ClientNode):
         self.ask(ctx)
 
     def request_for(self, op: Invocation) -> Message:
-        """The operation as a message, whose `number` is that of the operation."""
+        """Convert an operation to a request with the same number."""
         return self.order(op) if op.f in ORDERS else request_of(op)
 
     def order(self, op: Invocation) -> Order:
-        """The operation as an order to the shard master."""
+        """Convert an operation to a request for the shard master."""
         if op.f == "join":
             group = str(op.input)
             return Order(op.operation, op.f, (group, self.groups[group]))
         return Order(op.operation, op.f, op.input)  # type: ignore[arg-type]
 
     def servers(self) -> tuple[str, ...]:
-        """The servers that the open request is for, none if it is not known who owns its shard."""
+        """Return the servers responsible for the pending request, or () if its shard's owner is unknown."""
         if isinstance(self.request, Request):
             return self.configuration.servers(self.configuration.owners[shard_of(self.request.key)])
         return self.masters
 
     def ask(self, ctx: Context) -> None:
-        """Send the open request, if there is one, and ask again if no answer comes in time."""
+        """Send the pending request, if any, and set the retry timer."""
         if self.request is None:
             return
         servers = self.servers()
@@ -68,8 +68,8 @@ class ShardClient(ClientNode):
     def on_timer_retry(self, ctx: Context) -> None:
         servers = self.servers()
         if servers:
-            asked = self.leaders.get(servers, servers[0])
-            self.leaders[servers] = servers[(servers.index(asked) + 1) % len(servers)]
+            last_tried = self.leaders.get(servers, servers[0])
+            self.leaders[servers] = servers[(servers.index(last_tried) + 1) % len(servers)]
         self.refresh(ctx)
         self.ask(ctx)
 
@@ -83,7 +83,7 @@ class ShardClient(ClientNode):
         self.finish(ctx, msg.number, msg.output)
 
     def finish(self, ctx: Context, number: int, output: object) -> None:
-        """Complete the open operation, if this is the answer to it."""
+        """Complete the pending operation if it has this number."""
         if self.op is not None and self.is_open(number):
             ctx.complete(self.op, "ok", output)  # type: ignore[arg-type]
             ctx.cancel_timer("retry")
@@ -96,8 +96,8 @@ class ShardClient(ClientNode):
 
     def on_NotLeader(self, ctx: Context, src: str, msg: NotLeader) -> None:
         servers = self.servers()
-        asked = self.is_open(msg.number) and src == self.leaders.get(servers)
-        if asked and msg.leader is not None and msg.leader != src:
+        is_current = self.is_open(msg.number) and src == self.leaders.get(servers)
+        if is_current and msg.leader is not None and msg.leader != src:
             self.leaders[servers] = msg.leader
             self.ask(ctx)
 

@@ -1,7 +1,7 @@
-"""Which group owns which shard: configurations, and how one follows from another.
+"""Configurations, which assign shards to groups, and the commands that change them.
 
-Part 1 of lab 4 of MIT 6.824 and UW dslabs, as pure functions: the same configuration and the same order give the same
-next one everywhere.
+This is part 1 of lab 4 in MIT 6.824 and UW dslabs. The functions are pure, so every replica derives the same next
+configuration from a command.
 """
 
 from collections import Counter
@@ -13,20 +13,20 @@ from ..node import Message
 from ..replicated import Scalar
 
 Argument: TypeAlias = Scalar | tuple[Scalar | tuple[str, ...], ...]
-"""What an order is about: a group, or (group, servers), or (shard, group), or the number of a configuration."""
+"""The argument of a master command: a group, (group, servers), (shard, group), or a configuration number."""
 
 AsData: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
 """A configuration in scalars and tuples."""
 
 SHARDS = 6
-"""Into how many shards the keys are divided."""
+"""The number of shards."""
 
 NOBODY = ""
 """The owner of the shards while no group has joined."""
 
 
 class Configuration(Message):
-    """Who owns each shard, and the servers of each group, in the order of the groups' names. The first has number 0."""
+    """The owner of each shard, and each group's servers, sorted by group name. Configurations are numbered from 0."""
 
     number: int
     owners: tuple[str, ...]
@@ -50,15 +50,15 @@ def shard_of(key: Scalar) -> int:
 
 
 def as_data(configuration: Configuration) -> AsData:
-    """The configuration as scalars and tuples; `Configuration(*data)` is the way back."""
+    """Convert a configuration to scalars and tuples. `Configuration(*data)` is the inverse."""
     return configuration.number, configuration.owners, configuration.groups
 
 
 def after(configuration: Configuration, f: str, argument: Argument) -> Configuration | None:
-    """The configuration after an order, None if the order cannot be carried out.
+    """Return the configuration after a command, or None if the command is invalid.
 
-    `join` (group, servers) and `leave` group balance the shards; `move` (shard, group) moves one and leaves the rest.
-    The last group cannot leave, since there would be nobody to take its shards.
+    `join` (group, servers) and `leave` (group) rebalance the shards. `move` (shard, group) moves only that shard. The
+    last group cannot leave, because its shards would have no owner.
     """
     groups = dict(configuration.groups)
     match f, argument:
@@ -81,23 +81,23 @@ def movable(configuration: Configuration, shard: int, group: str) -> bool:
 
 
 def balanced(owners: Sequence[str], groups: Sequence[str]) -> tuple[str, ...]:
-    """New owners: no group has two shards more than another, and no more shards move than must for that."""
+    """Return new owners such that the groups' shard counts differ by at most one, moving as few shards as possible."""
     room = quotas(owners, groups)
-    kept = [owner if _take(room, owner) else NOBODY for owner in owners]
+    unchanged_owners = [owner if _take(room, owner) else NOBODY for owner in owners]
     free = iter([group for group in groups for _ in range(room[group])])
-    return tuple(next(free) if owner == NOBODY else owner for owner in kept)
+    return tuple(next(free) if owner == NOBODY else owner for owner in unchanged_owners)
 
 
 def quotas(owners: Sequence[str], groups: Sequence[str]) -> dict[str, int]:
-    """How many shards each group is to own; those that own most have one more if they cannot all have as many."""
+    """Return each group's target shard count. The remainder goes to the groups that already own the most."""
     owned = Counter(owners)
-    each, more = divmod(len(owners), len(groups))
+    per_group, remainder = divmod(len(owners), len(groups))
     order = sorted(groups, key=lambda group: (-owned[group], group))
-    return {group: each + (place < more) for place, group in enumerate(order)}
+    return {group: per_group + (rank < remainder) for rank, group in enumerate(order)}
 
 
 def _take(room: dict[str, int], group: str) -> bool:
-    """Whether the group has room for one more, which it has no more then."""
+    """Decrement the group's remaining quota. Return False if none is left."""
     if room.get(group, 0) == 0:
         return False
     room[group] -= 1
@@ -105,7 +105,7 @@ def _take(room: dict[str, int], group: str) -> bool:
 
 
 def least_moves(owners: Sequence[str], groups: Mapping[str, object]) -> int:
-    """How many shards have to move, at least, until the groups are balanced."""
+    """Return the minimum number of shard moves that balances the groups."""
     owned = sorted((owners.count(group) for group in groups), reverse=True)
-    each, more = divmod(len(owners), len(groups))
-    return len(owners) - sum(min(count, each + (place < more)) for place, count in enumerate(owned))
+    per_group, remainder = divmod(len(owners), len(groups))
+    return len(owners) - sum(min(count, per_group + (rank < remainder)) for rank, count in enumerate(owned))

@@ -1,7 +1,7 @@
 """Invariants that hold at every moment of a run, even if no client could notice a violation.
 
-A server that lags behind still serves, as far as it knows, what its group has given away; it can only not do anything
-about it. What counts is the front of each group: the state of whoever has executed most of the log.
+A lagging server may still list a shard that its group has handed off, but cannot act on it. The monitors therefore
+check each group's *front*: the state of the server that has executed the most of its log.
 """
 
 from collections.abc import Mapping
@@ -25,7 +25,7 @@ from .store import Move
 
 @dataclass(frozen=True)
 class Front:
-    """How far a group is: the slot at which what follows was last seen to change, its configuration, and its shards."""
+    """A group's configuration number and shard sets, and the slot at which they were last seen to change."""
 
     slot: int = -1
     number: int = 0
@@ -35,11 +35,11 @@ class Front:
 
 
 NEW: Final = Front()
-"""Of a group that has executed nothing yet."""
+"""The front of a group that has executed nothing yet."""
 
 
 def front(known: Front, node: GroupServer) -> Front:
-    """The front of the group after a handler of one of its servers; `known` itself if nothing of it has changed."""
+    """Return the group's front after a handler ran on `node`. Return `known` itself if it is unchanged."""
     store, slot = node.store, executed(node.replica)
     if slot <= known.slot or (
         store.configuration.number == known.number
@@ -76,24 +76,25 @@ class OneOwner:
                 return Broken(
                     f"{node.group} serves shard {shard}, which {owner} owns in {shown(configuration)}", "not-the-owner"
                 )
-            for other, its in state.items():
-                if other != node.group and shard in its.serving:
+            for other, other_front in state.items():
+                if other != node.group and shard in other_front.serving:
                     return Broken(
-                        f"{other} (configuration {its.number}) and {node.group} both serve shard {shard}", "two-owners"
+                        f"{other} (configuration {other_front.number}) and {node.group} both serve shard {shard}",
+                        "two-owners",
                     )
         return {**state, node.group: now}
 
 
 @dataclass(frozen=True)
 class Steps:
-    """The fronts of the groups, and every configuration that anybody has gone by."""
+    """The front of each group, and the longest configuration history seen on a master replica."""
 
     fronts: Mapping[str, Front] = field(default_factory=dict)
     history: tuple[Configuration, ...] = (FIRST,)
 
 
 class InOrder:
-    """The master's history only grows, and every group takes its configurations one after the other."""
+    """The master's history only grows, and every group adopts its configurations in order, without skipping any."""
 
     name = "in-order"
     initial = Steps()
@@ -120,7 +121,7 @@ class InOrder:
 
     @staticmethod
     def decided(state: Steps, history: tuple[Configuration, ...], node_id: str) -> Steps | Broken:
-        """The state after a server of the master has this history."""
+        """Record a master replica's history. Return Broken if it diverges from the known one."""
         common = min(len(history), len(state.history))
         if history[common - 1] != state.history[common - 1]:
             return Broken(
@@ -131,8 +132,9 @@ class InOrder:
 
 
 class Balanced:
-    """After a join or leave no group has two shards more than another, and no more have moved than had to; a move moves
-    one shard. `state` is how many configurations were looked at.
+    """A join or leave balances the shard counts to within one, with minimal moves. A move changes one shard.
+
+    `state` is the number of configurations checked so far.
     """
 
     name = "balanced"
@@ -151,7 +153,7 @@ class Balanced:
 
     @staticmethod
     def problem(old: Configuration, new: Configuration) -> str:
-        """What is wrong with the step from one configuration to the next, "" if nothing is."""
+        """Describe the rule that this configuration change violates, or return ""."""
         moved = sum(before != after for before, after in zip(old.owners, new.owners, strict=True))
         if new.groups == old.groups:
             return "" if moved == 1 else f"moves {moved} shards instead of one"
@@ -164,14 +166,14 @@ class Balanced:
 
 @dataclass(frozen=True)
 class Given:
-    """The fronts of the groups, and what was in each shard that was given away when it was."""
+    """The front of each group, and the contents of each shard at the time of its handoff."""
 
     fronts: Mapping[str, Front] = field(default_factory=dict)
     contents: Mapping[Move, Snapshot] = field(default_factory=dict)
 
 
 class MovesWhole:
-    """A shard arrives as it was given away, with its duplicate table, and not before."""
+    """A shard arrives only after its handoff, with its values and duplicate table unchanged."""
 
     name = "moves-whole"
     initial = Given()
@@ -186,25 +188,25 @@ class MovesWhole:
             return state
         store = node.store
         for shard in sorted((known.awaited - now.awaited) & now.serving):
-            given, arrived = state.contents.get((known.number, shard)), store.shards[shard].snapshot()
+            sent, arrived = state.contents.get((known.number, shard)), store.shards[shard].snapshot()
             where = f"shard {shard} is received by {node.group} for configuration {known.number}"
-            if given is None:
+            if sent is None:
                 return Broken(f"{where}, before its old owner has given it away", "taken-early")
-            if given != arrived:
-                what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with different {what} than its old owner had", "contents-differ")
+            if sent != arrived:
+                part = "values" if sent[0] != arrived[0] else "last replies"
+                return Broken(f"{where} with different {part} than its old owner had", "contents-differ")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
 
 Due = tuple[Ballot | int, int]
-"""In which ballot, or term, a leader was told that a shard was received, and the last slot that it had proposed for."""
+"""A leader's ballot or term when it handled `Received`, and its last proposed slot at that point."""
 
 
 class Deleted:
-    """What another group has received is deleted, as soon as what the leader proposed when it was told is executed.
+    """A confirmed shard is deleted by the time the leader has executed everything it had proposed on confirmation.
 
-    `state` is what is due, by server and move.
+    `state` holds the pending deletions by server and move.
     """
 
     name = "deleted"
@@ -216,29 +218,28 @@ class Deleted:
             return state
         if not state and type(event) is not Received:
             return state
-        now, leaving = reign(node.replica), node.store.leaving
+        current_reign, leaving = reign(node.replica), node.store.leaving
         if type(event) is Received:
-            told = (node_id, (event.number, event.shard))
-            if now is not None and told[1] in leaving and told not in state:
-                state[told] = (now, proposed(node.replica))
+            deletion = (node_id, (event.number, event.shard))
+            if current_reign is not None and deletion[1] in leaving and deletion not in state:
+                state[deletion] = (current_reign, proposed(node.replica))
             return state
-        over = set()
-        for told, (then, slot) in state.items():
-            if told[0] != node_id:
+        finished = set()
+        for deletion, (earlier_reign, slot) in state.items():
+            if deletion[0] != node_id:
                 continue
-            if then != now or told[1] not in leaving:
-                over.add(told)
+            if earlier_reign != current_reign or deletion[1] not in leaving:
+                finished.add(deletion)
             elif executed(node.replica) >= slot:
-                number, shard = told[1]
+                number, shard = deletion[1]
                 return Broken(
                     f"{node.group} keeps shard {shard} after its handover in configuration {number}", "shard-kept"
                 )
-        return {told: due for told, due in state.items() if told not in over} if over else state
+        return {deletion: due for deletion, due in state.items() if deletion not in finished} if finished else state
 
 
 class States(msgspec.Struct):
-    """The state of each group after each slot, as far as it was seen, with the server that had it first; the slot at
-    which each server was seen last."""
+    """The first observed state and its server for each (group, slot), and each server's last observed slot."""
 
     after: dict[tuple[str, int], tuple[Data, str]] = {}
     seen: dict[str, int] = {}
@@ -263,10 +264,10 @@ class SameState:
             assert isinstance(known, tuple)
             assert isinstance(store, tuple)
             parts = zip(node.store.part_names(), known, store, strict=False)
-            what = next((name for name, theirs, ours in parts if theirs != ours), "states")
+            part = next((name for name, theirs, ours in parts if theirs != ours), "states")
             when = " (before its restart)" if other == node_id else ""
             return Broken(
-                f"after slot {slot}, the {what} of {node_id} differ from those of {other}{when}", "states-differ"
+                f"after slot {slot}, the {part} of {node_id} differ from those of {other}{when}", "states-differ"
             )
         state.seen[node_id] = slot
         return state
@@ -276,6 +277,6 @@ MONITORS: tuple[Monitor, ...] = (OneOwner(), InOrder(), Balanced(), MovesWhole()
 
 
 def shown(configuration: Configuration) -> str:
-    """The configuration in a few words."""
+    """Format a configuration for an error message."""
     owners = " ".join(owner or "nobody" for owner in configuration.owners)
     return f"configuration {configuration.number} (owners by shard: {owners})"

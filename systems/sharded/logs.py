@@ -20,7 +20,7 @@ EXECUTES: frozenset[type] = frozenset(
 """The events at which a replica may apply commands."""
 
 LEARNS: frozenset[type] = frozenset((str, paxos.Heartbeat, paxos.Snapshot, raft.AppendEntries, raft.InstallSnapshot))
-"""The events at which one that does not lead may have caught up."""
+"""The events at which a follower may have caught up."""
 
 
 def executed(log: Log) -> int:

@@ -1,4 +1,4 @@
-"""The shard master: it decides which group owns which shard, and never forgets what it has decided (lab 4, part 1)."""
+"""The shard master, which assigns shards to groups and keeps every configuration (lab 4, part 1)."""
 
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
@@ -11,31 +11,30 @@ from .logs import Log
 from .messages import NEWEST, Ask, Done, Order
 
 Command: TypeAlias = tuple[str, int, str, Argument]
-"""Client, number of its order, f, argument."""
+"""(client, request number, f, argument)"""
 
 Output: TypeAlias = bool | AsData | None
-"""What an order answers: a query the configuration, or None if there is none of that number; others, whether they
-were possible."""
+"""For a query, the configuration, or None if it does not exist. For other commands, whether they succeeded."""
 
 Snapshot: TypeAlias = tuple[tuple[AsData, ...], tuple[tuple[str, int, Output], ...]]
-"""All configurations, and the reply to the newest order of each client."""
+"""All configurations, and the reply to each client's latest request."""
 
 
 class ShardMaster:
-    """All configurations so far, and the duplicate table: the reply to the newest order of each client."""
+    """The master's state machine: all configurations, and the reply to each client's latest request."""
 
     def __init__(self, history: Sequence[Configuration] = (FIRST,)) -> None:
         self.history = list(history)
         self.replies: dict[str, tuple[int, Output]] = {}
 
     def find(self, number: int) -> Configuration | None:
-        """The configuration of that number, or the newest; None if there is none yet."""
+        """Return the configuration with this number, which may be NEWEST, or None if it does not exist."""
         if number == NEWEST:
             return self.history[-1]
         return self.history[number] if 0 <= number < len(self.history) else None
 
     def apply(self, command: Command) -> Output:
-        """Carry out the order, unless it was before or its client has gone on to a newer one; the reply."""
+        """Execute the command unless it is a duplicate or outdated. Return the client's latest output."""
         client, number, f, argument = command
         if client not in self.replies or number > self.replies[client][0]:
             self.replies[client] = (number, self.execute(f, argument))
@@ -44,8 +43,8 @@ class ShardMaster:
     def execute(self, f: str, argument: Argument) -> Output:
         """Execute a command and return its output, without checking for duplicates."""
         if f == "query":
-            found = self.find(argument) if isinstance(argument, int) else None
-            return None if found is None else as_data(found)
+            configuration = self.find(argument) if isinstance(argument, int) else None
+            return None if configuration is None else as_data(configuration)
         following = self.following(f, argument)
         if following is None:
             return False
@@ -53,7 +52,7 @@ class ShardMaster:
         return True
 
     def following(self, f: str, argument: Argument) -> Configuration | None:
-        """The next configuration by an order."""
+        """Return the configuration after a command, or None if the command is invalid."""
         return after(self.history[-1], f, argument)
 
     def snapshot(self) -> Snapshot:
@@ -62,7 +61,7 @@ class ShardMaster:
         return tuple(map(as_data, self.history)), replies
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Take over a snapshot, and forget the rest."""
+        """Replace the state with the snapshot."""
         history, replies = snapshot
         self.history = [Configuration(*one) for one in history]
         self.replies = {client: (number, output) for client, number, output in replies}
@@ -94,12 +93,12 @@ class MasterServer(Node):
             ctx.send(src, NotLeader(msg.number, self.replica.leader))
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:
-        found = self.master.find(msg.number)
-        if found is not None:
-            ctx.send(src, found)
+        configuration = self.master.find(msg.number)
+        if configuration is not None:
+            ctx.send(src, configuration)
 
     def applied(self, ctx: Context, command: Command, output: Output) -> None:
-        """Have the leader answer the client, unless it has gone on to a newer order."""
+        """As the leader, respond to the client, unless a newer request has replaced this one."""
         client, number, *_ = command
         if self.replica.leader == ctx.id and self.master.replies[client][0] == number:
             ctx.send(client, Done(number, output))

@@ -8,32 +8,32 @@ from ..replicated import Scalar
 from .configuration import Argument, AsData
 
 RETRY = 100 * MILLISECOND
-"""How long a client waits for an answer before it asks another server (nanoseconds)."""
+"""How long a client waits for a response before it tries another server (nanoseconds)."""
 
 MOVED = 20 * MILLISECOND
-"""How long a client waits when a shard is nowhere to be found: it is on its way (nanoseconds)."""
+"""How long a client waits to retry after `NotServed`, while the shard may be in transit (nanoseconds)."""
 
 TICK = 50 * MILLISECOND
-"""How often the leader of a group asks for the next configuration, and sends again what it has to hand over."""
+"""How often a group's leader polls for the next configuration and resends outgoing shards (nanoseconds)."""
 
 NEWEST = -1
-"""In place of the number of a configuration: the newest."""
+"""A configuration number that selects the newest configuration."""
 
 
-# Clients and groups: Request, Reply and NotLeader of key_value.py, and
+# Clients and groups, which also use Request, Reply and NotLeader from key_value.py
 
 
 class NotServed(Message):
-    """The group does not serve the shard of this request's key now. It is not carried out."""
+    """Rejects a request without executing it, because the group does not currently serve the key's shard."""
 
     number: int
 
 
-# Clients and the shard master, which answers with NotLeader too
+# Clients and the shard master, which may also respond with NotLeader
 
 
 class Order(Message):
-    """Carry out `f` (join, leave, move, query) at most once. `number` grows with every operation of a client."""
+    """A request to execute `f` (join, leave, move or query) at most once. `number` increases per client."""
 
     number: int
     f: str
@@ -41,20 +41,19 @@ class Order(Message):
 
 
 class Done(Message):
-    """The order was carried out, and gave `output`."""
+    """The result of an `Order`."""
 
     number: int
     output: bool | AsData | None
 
 
-# Anybody and the shard master
+# Any node and the shard master
 
 
 class Ask(Message):
-    """Which is the configuration of this number, or the newest? The answer is a Configuration, if there is one.
+    """Requests a configuration by number, or NEWEST. The response is a `Configuration`, if it exists.
 
-    Any server of the master answers by what it knows. It may not know the newest; but whatever has a number never
-    changes.
+    Any master replica responds from local state. It may lag, but a numbered configuration never changes.
     """
 
     number: int
@@ -64,7 +63,7 @@ class Ask(Message):
 
 
 class Transfer(Message):
-    """Take this shard, which is yours from this configuration on: its values, and the last reply to each client."""
+    """A shard's values and duplicate table, sent to its new owner in configuration `number`."""
 
     number: int
     shard: int
@@ -73,12 +72,12 @@ class Transfer(Message):
 
     @property
     def contents(self) -> Snapshot:
-        """What is in the shard."""
+        """The shard as a store snapshot."""
         return self.items, self.replies
 
 
 class Received(Message):
-    """My group has taken over the shard that was to move with this configuration."""
+    """Confirms that the new owner has installed the shard that moved in configuration `number`."""
 
     number: int
     shard: int

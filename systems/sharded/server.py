@@ -1,4 +1,4 @@
-"""A server of a group: it answers clients, follows the shard master, and moves shards (lab 4, part 2)."""
+"""A replica group's server, which serves clients, polls the shard master and moves shards (lab 4, part 2)."""
 
 from collections.abc import Callable, Sequence
 
@@ -12,9 +12,9 @@ from .store import CONFIGURE, DO, FORGET, RECEIVE, Command, ShardStore
 
 
 class GroupServer(Node):
-    """A server of `group`. `peers` are all its servers, this one among them; `masters` those of the shard master.
+    """A server of `group`. `peers` names the group's servers, including this one, and `masters` the shard master's.
 
-    Whatever changes the state goes through the group's log; the leader sees to it.
+    Every state change goes through the group's log, and is proposed by the leader.
     """
 
     def __init__(
@@ -28,7 +28,7 @@ class GroupServer(Node):
         self.group = group
         self.masters = tuple(masters)
         self.master = 0
-        """Which server of the master is asked next: all in turn."""
+        """The index of the master replica that was polled last. Polling is round-robin."""
         self.store = store(group)
         self.replica: Log = replica(peers, self.store, self)
         self.subnodes = {LOG: self.replica}
@@ -44,7 +44,7 @@ class GroupServer(Node):
         return self.replica.leader == ctx.id
 
     def propose(self, ctx: Context, command: Command) -> bool:
-        """Have the group agree on the command, if this server leads it."""
+        """Propose the command to the group's log. Return False if this server is not the leader."""
         return self.replica.propose(ctx.sub(LOG), command)
 
     # Clients
@@ -62,7 +62,7 @@ class GroupServer(Node):
         return shard_of(request.key) in self.store.shards
 
     def answer(self, ctx: Context, client: str, number: int, shard: int) -> bool:
-        """Send the reply to a request, if it is the newest of its client; whether it was carried out before."""
+        """Resend the stored reply if it matches `number`. Return whether this request or a newer one was executed."""
         served = self.store.shards.get(shard)
         if served is None or served.newest(client) < number:
             return False
@@ -74,14 +74,14 @@ class GroupServer(Node):
         """See systems/replicated.py."""
         if not self.leads(ctx):
             return
-        what, argument = command
-        if what == DO:
+        kind, argument = command
+        if kind == DO:
             client, number, _, key, *_ = argument
             if not output:
                 ctx.send(client, NotServed(number))
             else:
                 self.answer(ctx, client, number, shard_of(key))
-        elif output and what in (CONFIGURE, RECEIVE):
+        elif output and kind in (CONFIGURE, RECEIVE):
             self.advance(ctx)
 
     # The shard master
@@ -114,7 +114,7 @@ class GroupServer(Node):
     # Other groups
 
     def hand_over(self, ctx: Context, number: int, shard: int) -> None:
-        """Send a shard to all servers of its new owner: one of them leads."""
+        """Send a shard to all servers of its new owner, because their leader is unknown."""
         items, replies = self.store.leaving[number, shard]
         for server in self.store.bound[number, shard]:
             ctx.send(server, Transfer(number, shard, items, replies))
@@ -126,7 +126,7 @@ class GroupServer(Node):
             self.propose(ctx, (RECEIVE, (msg.number, msg.shard, msg.contents)))
 
     def expects(self, transfer: Transfer) -> bool:
-        """Whether the shard belongs to the present configuration. What is for a later one is sent again then."""
+        """Return whether the transfer is for the current configuration. An early transfer is resent later."""
         return transfer.number == self.store.configuration.number
 
     def on_Received(self, ctx: Context, src: str, msg: Received) -> None:

@@ -1,7 +1,7 @@
-"""The state machine of a group: the shards that it serves, awaits, and has yet to hand over (lab 4, part 2).
+"""A group's state machine: its served, incoming and outgoing shards (lab 4, part 2).
 
-Configurations are part of the log like requests: all servers of a group change from one to the next between the same
-two requests. That is what makes it certain which requests a shard has seen when it leaves.
+Configuration changes go through the log, so all of a group's servers switch between the same two requests. They
+therefore agree on the contents of each outgoing shard.
 """
 
 from typing import Any, TypeAlias
@@ -14,31 +14,31 @@ from .configuration import FIRST, NOBODY, Configuration, as_data, shard_of
 DO, CONFIGURE, RECEIVE, FORGET = "do", "configure", "receive", "forget"
 
 Command: TypeAlias = tuple[str, Any]
-"""What to do, and with what: a request, a configuration, (number, shard, contents) or (number, shard)."""
+"""A kind and its argument: a request, a configuration, (number, shard, contents) or (number, shard)."""
 
 Move: TypeAlias = tuple[int, int]
 """The number of the configuration with which a shard moves, and the shard."""
 
 
 class ShardStore:
-    """The shards of one group. Each has values and a duplicate table of its own, which move with it."""
+    """The shards of one group. Each shard has a separate duplicate table, which moves with its values."""
 
     def __init__(self, group: str) -> None:
         self.group = group
         self.configuration = FIRST
         self.shards: dict[int, Store] = {}
-        """What is served."""
+        """The shards that the group serves."""
         self.awaited: set[int] = set()
-        """What the group owns in its configuration, but has not received yet."""
+        """The shards that the group owns but has not received yet."""
         self.leaving: dict[Move, Snapshot] = {}
-        """What others own since some configuration, until they are known to have received it."""
+        """The contents of outgoing shards, kept until the new owner confirms them."""
         self.bound: dict[Move, tuple[str, ...]] = {}
-        """The servers that are to receive it."""
+        """The destination servers of each outgoing shard."""
 
     def apply(self, command: Command) -> bool:
         """Apply the command. Return True if it succeeded, or if it is a request that was already applied."""
-        what, argument = command
-        match what, argument:
+        kind, argument = command
+        match kind, argument:
             case "do", tuple(request):
                 return self.do(request)
             case "configure", tuple(data):
@@ -47,10 +47,10 @@ class ShardStore:
                 return self.receive(number, shard, contents)
             case "forget", (int(number), int(shard)):
                 return self.forget(number, shard)
-        raise ValueError(f"a group cannot {what}")
+        raise ValueError(f"a group cannot {kind}")
 
     def do(self, request: Request) -> bool:
-        """Carry out a client's request, if its shard is served at this point of the log."""
+        """Apply a client's request. Return False if its shard is not served at this point in the log."""
         shard = self.shards.get(shard_of(request[3]))
         if shard is None:
             return False
@@ -58,17 +58,17 @@ class ShardStore:
         return True
 
     def configure(self, new: Configuration) -> bool:
-        """Change to the next configuration, if it is the next and everything that belongs to the present one is here.
+        """Adopt the configuration if it is the next one and no shards are awaited. Return whether it was adopted.
 
-        Shards without an owner so far are empty. What is given away waits, out of service, until it is received.
+        Previously unowned shards start empty. Outgoing shards are no longer served, but are kept until confirmed.
         """
         old = self.configuration
         if not self.may_change_to(new):
             return False
-        mine, others = new.shards(self.group), sorted(old.shards(self.group) - new.shards(self.group))
-        for shard in others:
+        owned, outgoing = new.shards(self.group), sorted(old.shards(self.group) - new.shards(self.group))
+        for shard in outgoing:
             self.give_away(new, shard)
-        for shard in sorted(mine - old.shards(self.group)):
+        for shard in sorted(owned - old.shards(self.group)):
             if old.owners[shard] == NOBODY:
                 self.shards[shard] = Store()
             else:
@@ -100,7 +100,7 @@ class ShardStore:
         return True
 
     def forget(self, number: int, shard: int) -> bool:
-        """Delete what another group has received."""
+        """Delete an outgoing shard that its new owner has confirmed. Return whether it was still stored."""
         self.bound.pop((number, shard), None)
         return self.leaving.pop((number, shard), None) is not None
 
@@ -120,7 +120,7 @@ class ShardStore:
         return as_data(self.configuration), shards, tuple(sorted(self.awaited)), leaving
 
     def restore(self, snapshot: Any) -> None:
-        """Take over a snapshot, and forget the rest."""
+        """Replace the state with the snapshot."""
         configuration, shards, awaited, leaving = snapshot
         self.configuration = Configuration(*configuration)
         self.awaited = set(awaited)

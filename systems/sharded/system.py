@@ -1,4 +1,4 @@
-"""The sharded key-value store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the sharded store: its nodes, fault model, monitors and bugs."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -26,11 +26,9 @@ GROUPS = ("g1", "g2", "g3")
 
 
 def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> Deployment:
-    """The given number of servers for the shard master (m1, m2, …), and for each group (g1s1, g1s2, …).
+    """Deploy `servers` replicas for the shard master (m1, m2, …) and for each group (g1s1, g1s2, …).
 
-    `replica` is what their logs are agreed by.
-
-    Raises UsageError if there is no planted bug of that name.
+    `replica` selects the consensus protocol. Raise UsageError for an unknown bug.
     """
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"sharded has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
@@ -57,7 +55,7 @@ def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> 
 
 
 def first_two(groups: Mapping[str, list[str]]) -> list[Configuration]:
-    """The configurations with which the master begins: nobody, then one after the other but the last."""
+    """Return the master's initial history: the empty configuration, then a join for each group except the last."""
     history = [FIRST]
     for group in GROUPS[:-1]:
         joined = after(history[-1], "join", (group, tuple(groups[group])))
@@ -67,14 +65,14 @@ def first_two(groups: Mapping[str, list[str]]) -> list[Configuration]:
 
 
 def disk_of(node: Node) -> Disk:
-    """What the questions of Paxos about disks must know of a server; on Raft a disk needs no setting up."""
+    """Extract the state that `spare` and `spare_disk` need. A Raft disk always counts as initialized."""
     assert isinstance(node, GroupServer | MasterServer)
     replica = node.replica
     return Disk(replica.durable, replica.peers) if isinstance(replica, PaxosReplica) else Disk(True, ())
 
 
 def tolerance(**more: Any) -> Mapping[str, Tolerance]:
-    """What the servers of every group have in common, and more."""
+    """Return the same tolerance for every group, extended by the fields in `more`."""
     return dict.fromkeys(
         ("master", *GROUPS), Tolerance(kill=everyone, pause=everyone, cut=True, drift=0.2, jump=SECOND, **more)
     )
