@@ -280,7 +280,7 @@ def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict
 
 
 def _require_family(where: str, position: int, family: object) -> None:
-    if family not in FAMILIES:
+    if not isinstance(family, str) or family not in FAMILIES:
         raise UsageError(f"{where}: fault {position}: unknown family {family!r}; use one of {', '.join(FAMILIES)}")
 
 

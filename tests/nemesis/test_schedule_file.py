@@ -72,6 +72,7 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ({"family": "kill"}, "not a JSON list of faults: "),
         ([CUT, {"at": 1_000_000, "lasts": 1_000_000}], "fault 1: unknown family None; use one of partition, kill"),
         ([{**KILL, "family": "kil"}], "fault 0: unknown family 'kil'; use one of partition, kill"),
+        ([{**KILL, "family": ["kill", "pause"]}], "fault 0: unknown family "),
         ([{**CUT, "shape": ""}], "fault 0: a partition needs a `shape`; use one of halves, "),
         ([{**CUT, "shape": "half"}], "fault 0: no partition shape 'half'; use one of halves, "),
         ([{**KILL, "shape": "halves"}], "fault 0: a kill has no `shape`"),
