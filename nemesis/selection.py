@@ -262,6 +262,8 @@ def _meant(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]
 
 
 def _named(name: str) -> Sequence[str]:
+    if name == NONE:
+        raise UsageError("faults: none cannot be combined with other faults: remove it, or pass it alone")
     names = (*FAMILIES, *PATTERNS)
     found = [known for known in names if known == name or known.startswith(f"{name}.")]
     if not found:

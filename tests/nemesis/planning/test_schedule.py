@@ -256,6 +256,7 @@ def test_a_prefix_names_all_its_families() -> None:
     ("faults", "complaint"),
     [
         ("kil", "unknown fault type 'kil'; did you mean kill"),
+        ("none,partition", "none cannot be combined with other faults"),
         ("kill,,pause", "unknown fault type ''"),
         ("", "unknown fault type ''"),
         ("swarm,kill", "kill is beyond the system's fault model"),
