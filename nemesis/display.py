@@ -29,11 +29,11 @@ _SIDES: Final = re.compile(r"^([^,;→()]+ \| [^,;→()]+?)(?: \([\w-]+\))?(?=;|
 def format_fault_detail(detail: str) -> str:
     """The `detail` or `downgraded` text of a fault, as reports show it.
 
-    >>> displayed("instead of kill, since the memory of s1 cannot be spared now")
+    >>> format_fault_detail("instead of kill, since the memory of s1 cannot be spared now")
     "instead of kill, since the system cannot survive losing s1's memory now"
-    >>> displayed("s1 | s2 vs (isolate)")
+    >>> format_fault_detail("s1 | s2 vs (isolate)")
     '{s1} / {s2, vs}'
-    >>> displayed("s1 → c0 s2 (mute)")
+    >>> format_fault_detail("s1 → c0 s2 (mute)")
     's1 → c0 s2 (one way)'
     """
     detail = _SIDES.sub(_as_sets, detail)
