@@ -181,7 +181,7 @@ def plan(
     planned: list[Fault] = []
     start, end = 0, expected if schedules == 1 else int(LONGER * expected)
     while start < end:
-        run = changed(run, first=len(planned))
+        run = changed(run, first=_next_unit(planned, 0))
         if is_swarm(faults) or version == 1 or start:
             drawn = _schedule(run, names, is_swarm(faults), random)
         else:
@@ -260,7 +260,7 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
         elif calm or not swarm:
             sources["late-answers"] = late
     for name, source in sources.items():
-        drawn += _further(run, name, run.first + len(drawn), source)
+        drawn += _further(run, name, _next_unit(drawn, run.first), source)
     return drawn
 
 
@@ -504,3 +504,8 @@ def _part(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
     """A non-empty part of the families, in order; all parts are equally likely."""
     chosen = random.randrange(1, 2 ** len(families))
     return tuple(family for position, family in enumerate(families) if chosen >> position & 1)
+
+
+def _next_unit(faults: Sequence[Fault], first: int) -> int:
+    """Return the next free fault id. Ids have gaps where `_drawn` skipped a partition."""
+    return max((fault.unit + 1 for fault in faults), default=first)

@@ -332,3 +332,13 @@ def test_a_kind_of_faults_means_the_families_that_suit_the_system() -> None:
     assert {name.partition(".")[0] for name in parse("disk", EVERYTHING)} == {"disk"}
     real = replace(MODEL, foreign=True)
     assert set(parse("network", real)) == {"packets.loss", "packets.delay", "packets.reset"}
+
+
+@pytest.mark.parametrize("faults", ["swarm", "partition,kill,power"])
+def test_fault_ids_are_unique_if_a_single_server_cannot_be_partitioned(faults: str) -> None:
+    model = FaultModel({"db": Tolerance(kill=1, pause=1, power=1)}, None, "", foreign=True, shapes={"isolate": 1})
+    for seed in range(5):
+        schedule = plan(
+            faults, model=model, groups={"n1": "db"}, messages=(), duration=30 * SECOND, random=random.Random(seed)
+        )
+        assert len({fault.unit for fault in schedule}) == len(schedule) > 0
