@@ -206,7 +206,8 @@ def _search_further(
 
     # Only native searches run in parallel. Under a memory limit, starting a thread may fail.
     workers = min(len(undecided), cores()) if kernel.NATIVE and not has_memory_limit() else 1
-    stop = bytearray(1)
+    # Threads have a separate flag, so that Ctrl-C stops them without cancelling the caller's budget.
+    stop = bytearray(1) if workers > 1 else clock.budget.stop
     waiting = len(undecided)
 
     def further(key: Value) -> EngineResult:
@@ -227,7 +228,7 @@ def _search_further(
         try:
             futures = [pool.submit(further, key) for key in undecided]
             while wait(futures, timeout=0.05).not_done:
-                pass  # Poll, so that Ctrl-C is handled promptly.
+                stop[0] = clock.budget.cancelled  # Polling also lets Ctrl-C through.
         except BaseException:
             stop[0] = 1
             pool.shutdown(cancel_futures=True)

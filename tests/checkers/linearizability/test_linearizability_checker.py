@@ -10,7 +10,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.counterexample.confirm import is_evidence
-from splitbrain.checkers.linearizability.engines import kernel
+from splitbrain.checkers.linearizability.engines import choose, kernel
 from splitbrain.checkers.linearizability.engines.columns import RegisterColumns
 from splitbrain.checkers.linearizability.engines.meter import Limits
 from splitbrain.checkers.linearizability.engines.search_result import SearchResult
@@ -344,3 +344,25 @@ def test_of_very_many_keys_those_that_are_wrong_are_listed_first() -> None:
 )
 def test_the_advice_names_the_limit_that_was_reached(engine: str, budget: Budget, advice: str) -> None:
     assert advice in linearizable("register", engine=engine).check(History(hard()), budget).reason
+
+
+@pytest.mark.parametrize("keys", ["x", "xy"])
+def test_cancel_stops_the_search_that_has_the_full_budget(keys: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    budget, decide = Budget(seconds=10), choose.decide
+
+    def cancel_in_full_search(model, operations, limits, *options):
+        if limits.configurations == budget.configurations:
+            budget.cancel()
+        return decide(model, operations, limits, *options)
+
+    def step(state, operation):
+        return ((None, (*state, operation.input)),)
+
+    monkeypatch.setattr(choose, "decide", cancel_in_full_search)
+    monkeypatch.setattr("splitbrain.checkers.linearizability.checker.FIRST_LOOK", 10)
+    rows = [*(("write", value, None, value, 20 + value) for value in range(12)), ("write", 0, "impossible", 40, 41)]
+    operations = [each for key in keys for each in history(*rows, key=key)]
+    numbered = tuple(replace(each, index=index) for index, each in enumerate(operations))
+    verdict = linearizable(Model("log", frozenset({"write"}), (), step), "search").check(History(numbered), budget)
+    assert verdict.validity is Validity.UNKNOWN
+    assert "it was stopped" in verdict.reason
