@@ -1,1 +1,1 @@
-"""Verdicts and evidence for people: in the terminal, as a page, in a notebook."""
+"""Renders verdicts, counterexamples and traces for the terminal, HTML pages and notebooks."""

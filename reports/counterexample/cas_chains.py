@@ -11,7 +11,7 @@ from .context import MOST_OBSERVERS
 def skipped_write(
     cas: Operation, counterexample: Sequence[Operation], scope: Sequence[Operation]
 ) -> tuple[Operation, Operation] | None:
-    """The start of the chain that ends in `cas`, and a write that was acknowledged between the two.
+    """Return the start of the chain that ends in `cas`, and a write that was acknowledged between the two.
 
     For example, `write 2`, `cas 2 → 4` and `cas 4 → 5` form a chain if nothing else in `scope` writes 2 or 4. No other
     write fits between its first and last operation, even one that overlaps the operation in the middle.

@@ -1,4 +1,7 @@
-"""Sentences about sets, queues, counters and locks, each checked against the whole history before it is said."""
+"""Anomaly messages for sets, queues, stacks, counters and locks.
+
+Each function yields only messages that it has verified against the key's history (see `messages.py`).
+"""
 
 from collections.abc import Iterator
 
@@ -9,12 +12,12 @@ from .context import AnomalyContext
 
 
 def element_missing(case: AnomalyContext) -> Iterator[str]:
-    """An element of a set had been added when a read was called that did not find it."""
+    """Describe a set read that misses an element whose add completed before the read began."""
     adds = [each for each in case.operations if each.f == "add" and each.outcome == "ok"]
     for reader in _answered(case, "read") if all(each.f in ("add", "read") for each in case.scope) else ():
-        found = {*map(_key, reader.output)} if isinstance(reader.output, tuple) else None
+        elements = {*map(_key, reader.output)} if isinstance(reader.output, tuple) else None
         for add in adds:
-            if found is not None and _key(add.input) not in found and add.precedes(reader):
+            if elements is not None and _key(add.input) not in elements and add.precedes(reader):
                 yield (
                     f"process {reader.process} read{_of(case)} without "
                     f"{format_value(add.input, 40)}{_at(case, reader)} "
@@ -23,28 +26,28 @@ def element_missing(case: AnomalyContext) -> Iterator[str]:
 
 
 def element_from_nowhere(case: AnomalyContext) -> Iterator[str]:
-    """A read found an element of a set that nobody added, or a dequeue one that nobody enqueued."""
+    """Describe a read or a dequeue that returned an element that was never added or enqueued."""
     for reader in _answered(case, "read", "dequeue"):
-        found = reader.output if isinstance(reader.output, tuple) and reader.f == "read" else (reader.output,)
-        by = "enqueues" if reader.f == "dequeue" else "adds"
-        given = {_key(each.input) for each in case.scope if each.f == by[:-1]}
-        strange = next((value for value in found if value is not None and _key(value) not in given), None)
-        if strange is not None and (by == "enqueues" or isinstance(reader.output, tuple)):
+        returned = reader.output if isinstance(reader.output, tuple) and reader.f == "read" else (reader.output,)
+        insert_verb = "enqueues" if reader.f == "dequeue" else "adds"
+        inserted = {_key(each.input) for each in case.scope if each.f == insert_verb[:-1]}
+        unexpected = next((value for value in returned if value is not None and _key(value) not in inserted), None)
+        if unexpected is not None and (insert_verb == "enqueues" or isinstance(reader.output, tuple)):
             verb = "dequeued" if reader.f == "dequeue" else "found"
             where = f"{_of(case, ' from ' if reader.f == 'dequeue' else ' in ')}{_at(case, reader)}"
             yield (
-                f"process {reader.process} {verb} {format_value(strange, 40)}{where}, "
-                f"which no operation in this history {by}"
+                f"process {reader.process} {verb} {format_value(unexpected, 40)}{where}, "
+                f"which no operation in this history {insert_verb}"
             )
 
 
 def taken_twice(case: AnomalyContext) -> Iterator[str]:
-    """Two dequeues got a value that was enqueued once."""
-    taken = list(_answered(case, "dequeue"))
-    for place, one in enumerate(taken):
-        for other in taken[place + 1 :]:
-            enqueued = sum(each.f == "enqueue" and _key(each.input) == _key(one.output) for each in case.scope)
-            if one.output is not None and _key(one.output) == _key(other.output) and enqueued == 1:
+    """Describe two dequeues of a value that was enqueued once."""
+    dequeues = list(_answered(case, "dequeue"))
+    for index, one in enumerate(dequeues):
+        for other in dequeues[index + 1 :]:
+            enqueue_count = sum(each.f == "enqueue" and _key(each.input) == _key(one.output) for each in case.scope)
+            if one.output is not None and _key(one.output) == _key(other.output) and enqueue_count == 1:
                 yield (
                     f"process {one.process} and process {other.process} both dequeued {format_value(one.output, 40)}"
                     f"{_of(case, ' from ')} ({_at(case, one)[1:]}, {_at(case, other)[1:]}), "
@@ -53,7 +56,7 @@ def taken_twice(case: AnomalyContext) -> Iterator[str]:
 
 
 def popped_twice(case: AnomalyContext) -> Iterator[str]:
-    """The culprit and another pop returned a value that was pushed once."""
+    """Describe two pops of a value that was pushed once. One of them is the culprit."""
     if (second := case.culprit) is None or second.f != "pop":
         return
     pushes = sum(each.f == "push" and _key(each.input) == _key(second.output) for each in case.scope)
@@ -67,18 +70,20 @@ def popped_twice(case: AnomalyContext) -> Iterator[str]:
 
 
 def overtaken(case: AnomalyContext) -> Iterator[str]:
-    """A value was dequeued although one that had been enqueued before it was still there."""
+    """Describe a dequeue that skipped an earlier value that was still in the queue."""
     enqueues = [each for each in case.operations if each.f == "enqueue" and each.outcome == "ok"]
-    unsure = any(each.f == "dequeue" and each.outcome == "info" for each in case.scope)
+    has_indeterminate_dequeue = any(each.f == "dequeue" and each.outcome == "info" for each in case.scope)
     for first in enqueues:
-        takers = [each for each in case.scope if each.f == "dequeue" and _got(each, first.input)]
+        dequeues_of_first = [each for each in case.scope if each.f == "dequeue" and _got(each, first.input)]
         for second in (each for each in enqueues if first.precedes(each)):
             for taker in (each for each in _answered(case, "dequeue") if _got(each, second.input)):
-                if unsure or not all(taker.precedes(each) for each in takers):
+                if has_indeterminate_dequeue or not all(taker.precedes(each) for each in dequeues_of_first):
                     continue
-                again = sum(each.f == "enqueue" and _key(each.input) == _key(second.input) for each in case.scope)
-                later = "dequeued later" if takers else "never dequeued"
-                if again == 1:
+                enqueue_count = sum(
+                    each.f == "enqueue" and _key(each.input) == _key(second.input) for each in case.scope
+                )
+                later = "dequeued later" if dequeues_of_first else "never dequeued"
+                if enqueue_count == 1:
                     yield (
                         f"process {taker.process} dequeued {format_value(second.input, 40)}{_of(case, ' from ')}"
                         f"{_at(case, taker)} (skipped {format_value(first.input, 40)}: enqueued earlier, {later})"
@@ -86,7 +91,7 @@ def overtaken(case: AnomalyContext) -> Iterator[str]:
 
 
 def went_back(case: AnomalyContext) -> Iterator[str]:
-    """A counter that nothing decreased was read twice, and less the second time."""
+    """Describe a counter read that is lower than an earlier read, although no operation decrements the counter."""
     if not all(_increases(each) for each in case.scope if each.f != "read"):
         return
     reads = [each for each in _answered(case, "read") if type(each.output) is int]
@@ -100,14 +105,14 @@ def went_back(case: AnomalyContext) -> Iterator[str]:
 
 
 def held_by_two(case: AnomalyContext) -> Iterator[str]:
-    """A lock was acquired while somebody else held it."""
+    """Describe a lock acquisition while another process held the lock."""
     acquired = list(_answered(case, "acquire"))
     for second in acquired:
         for first in acquired:
             if first.process == second.process or not first.precedes(second):
                 continue
-            own = [each for each in case.scope if each.f == "release" and each.process == first.process]
-            if not any(first.call < each.call < (second.return_ or 0) for each in own):
+            releases = [each for each in case.scope if each.f == "release" and each.process == first.process]
+            if not any(first.call < each.call < (second.return_ or 0) for each in releases):
                 yield (
                     f"process {second.process} acquired the lock{_at(case, second)} "
                     f"(still held: acquired by process {first.process}{_at(case, first)})"
@@ -115,9 +120,9 @@ def held_by_two(case: AnomalyContext) -> Iterator[str]:
 
 
 def _answered(case: AnomalyContext, *functions: str) -> Iterator[Operation]:
-    """The evidence's operations of these functions that were answered, the culprit first."""
-    found = [each for each in case.operations if each.f in functions and each.outcome == "ok"]
-    yield from sorted(found, key=lambda each: each is not case.culprit)
+    """Yield the counterexample's successful calls of `functions`, the culprit first."""
+    successful = [each for each in case.operations if each.f in functions and each.outcome == "ok"]
+    yield from sorted(successful, key=lambda each: each is not case.culprit)
 
 
 def _got(operation: Operation, value: Value) -> bool:

@@ -1,4 +1,4 @@
-"""An anomaly that is to be put into words, with all that may be said about it."""
+"""The facts from which an anomaly's message is built."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,15 +10,20 @@ from ..formatting.implied_values import installs, observed_value, refused
 from ..formatting.times import TimeFormat
 
 MOST_OBSERVERS: Final = 30
-"""How many operations of the evidence are compared in what they observed: all, unless it is unusually large."""
+"""The maximum number of operations whose observed values are compared. Few counterexamples have more."""
 
 
 @dataclass(frozen=True)
 class AnomalyContext:
-    """An anomaly to be put into words.
+    """An anomaly with its counterexample.
 
-    `scope` is every operation of the history on the key of the evidence, `constraints` how many operations of the
-    evidence cannot be put in order, `answers` what they allow the culprit to have answered.
+    Attributes:
+        operations: The operations of the counterexample.
+        culprit: The operation whose response is reported as wrong.
+        constraints: The number of those operations that together have no linearization.
+        scope: The history's operations on the key. For a register, only the ones that involve the counterexample's
+            values.
+        answers: The responses that would have been valid for the culprit, as text.
     """
 
     anomaly: str
@@ -30,21 +35,21 @@ class AnomalyContext:
     clock: TimeFormat
     answers: tuple[str, ...] = ()
     has_tags: bool = False
-    """Whether the model is an object store, whose gets answer more than the written value."""
+    """Whether the model is an object store, whose gets return a tag as well as the value."""
     refusals: tuple[Operation, ...] = ()
-    """The refused writes of a register, each of which would explain the culprit's answer."""
+    """The failed register writes, each of which would explain the culprit's response if it took effect."""
     elsewhere: Operation | None = None
     """The write of the culprit's value to another key."""
 
     def observers(self) -> tuple[Operation, ...]:
-        """The evidence's operations that observed a value, the culprit first, then the last ones called."""
+        """Return the counterexample's operations that observed a value: the culprit, then the latest first."""
         seen = [operation for operation in reversed(self.operations) if observed_value(operation)]
         return tuple(sorted(seen, key=lambda operation: operation is not self.culprit))[:MOST_OBSERVERS]
 
     def may_install(self, value: Value) -> list[Operation]:
-        """Every operation that may have left the key with `value`: the refused ones are not among them."""
+        """Return the operations that may have set the key to `value`, excluding rejected ones."""
         return [operation for operation in self.try_to_install(value) if not refused(operation)]
 
     def try_to_install(self, value: Value) -> list[Operation]:
-        """Every operation that would leave the key with `value`, refused or not."""
+        """Return the operations that would set the key to `value`, including rejected ones."""
         return [operation for operation in self.scope if installs(operation, value)]

@@ -29,71 +29,71 @@ Point = tuple[float, float]
 
 
 def cycle_svg(evidence: Evidence) -> str:
-    """The cycle of the evidence as an `<svg>` element; "" if it has none.
+    """Return the counterexample's cycle as an `<svg>` element, or "" if it has no cycle.
 
-    It needs no style sheet. Text has the colour of the page, and lines have that of the CSS variable `--bad`.
+    The element needs no style sheet. Text inherits the page's colour, and lines use the CSS variable `--bad`.
     """
     if not evidence.cycle:
         return ""
     names = {each.index: f"T{number}" for number, each in enumerate(evidence.operations, 1)}
-    around = [each.before for each in evidence.cycle]
-    places = dict(zip(around, _places(len(around)), strict=True))
-    height = HEIGHT if len(around) > 2 else HEIGHT // 2
-    parts = [part for each in evidence.cycle for part in _arrow(each, places, height)]
-    parts += [part for index in around for part in _node(names[index], places[index], height)]
+    cycle_indices = [each.before for each in evidence.cycle]
+    positions = dict(zip(cycle_indices, _places(len(cycle_indices)), strict=True))
+    height = HEIGHT if len(cycle_indices) > 2 else HEIGHT // 2
+    parts = [part for each in evidence.cycle for part in _arrow(each, positions, height)]
+    parts += [part for index in cycle_indices for part in _node(names[index], positions[index], height)]
     for kind in sorted(KINDS.keys() & {each.kind for each in evidence.cycle}):
         height += LINE
-        place = f'text-anchor="middle" x="{WIDTH // 2}" y="{height - 4}"'
-        parts.append(f'<text {place} font-size="12" opacity=".75">{kind}: {KINDS[kind]}</text>')
-    words = "; ".join(
+        attributes = f'text-anchor="middle" x="{WIDTH // 2}" y="{height - 4}"'
+        parts.append(f'<text {attributes} font-size="12" opacity=".75">{kind}: {KINDS[kind]}</text>')
+    description = "; ".join(
         f"{names[each.before]} before {names[each.after]} ({each.kind} {each.why})" for each in evidence.cycle
     )
     return (
         f'<svg class="cycle" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img" '
         'font-size="13" fill="currentColor" '
-        f'aria-label="{escape(sanitize_text(words, 400))}">{"".join(parts)}</svg>'
+        f'aria-label="{escape(sanitize_text(description, 400))}">{"".join(parts)}</svg>'
     )
 
 
 def _places(count: int) -> Sequence[Point]:
-    """The positions of the nodes, clockwise from the left, as fractions of the width and the height."""
+    """Return the node positions, clockwise from the left, as fractions of the width and the height."""
     angles = [pi + 2 * pi * number / count for number in range(count)]
     return [(0.5 + 0.28 * cos(angle), 0.5 + 0.38 * sin(angle)) for angle in angles]
 
 
-def _node(name: str, place: Point, height: int) -> Iterator[str]:
-    x, y = place[0] * WIDTH, place[1] * height
+def _node(name: str, position: Point, height: int) -> Iterator[str]:
+    x, y = position[0] * WIDTH, position[1] * height
     yield f'<circle cx="{x:.0f}" cy="{y:.0f}" r="{RADIUS}" stroke="{RED}" fill="{RED}" fill-opacity=".1"/>'
     yield f'<text text-anchor="middle" font-weight="600" dy=".35em" x="{x:.0f}" y="{y:.0f}">{name}</text>'
 
 
-def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[str]:
-    """An arrow that bends outwards, with its reason beside it."""
-    (ax, ay), (bx, by) = ((x * WIDTH, y * height) for x, y in (places[each.before], places[each.after]))
+def _arrow(edge: Dependency, positions: dict[int, Point], height: int) -> Iterator[str]:
+    """Yield the SVG elements of an arrow that bends outwards, labelled with its reason."""
+    (ax, ay), (bx, by) = ((x * WIDTH, y * height) for x, y in (positions[edge.before], positions[edge.after]))
     dx, dy = bx - ax, by - ay
     length = hypot(dx, dy)
     # The unit vector that points out of the cycle.
-    out = (dy / length, -dx / length)
-    bend = length * (0.3 if len(places) == 2 else 0.16)
-    mx, my = (ax + bx) / 2 + out[0] * bend, (ay + by) / 2 + out[1] * bend
+    outward = (dy / length, -dx / length)
+    bend = length * (0.3 if len(positions) == 2 else 0.16)
+    mx, my = (ax + bx) / 2 + outward[0] * bend, (ay + by) / 2 + outward[1] * bend
     sx, sy = _towards((ax, ay), (mx, my), RADIUS + 2)
     ex, ey = _towards((bx, by), (mx, my), RADIUS + 4)
     yield f'<path d="M{sx:.1f} {sy:.1f}Q{mx:.1f} {my:.1f} {ex:.1f} {ey:.1f}" fill="none" stroke="{RED}"/>'
     yield f'<polygon points="{_head((mx, my), (ex, ey))}" fill="{RED}"/>'
-    tx, ty = (ax + bx) / 4 + mx / 2 + out[0] * 8, (ay + by) / 4 + my / 2 + out[1] * 12
-    anchor = "middle" if abs(out[0]) < 0.1 else "start" if out[0] > 0 else "end"
-    kind = f'<tspan font-weight="700" fill="{RED}">{escape(each.kind)}</tspan> ' if each.kind else ""
-    reason = escape(sanitize_text(each.why, 40))
+    tx, ty = (ax + bx) / 4 + mx / 2 + outward[0] * 8, (ay + by) / 4 + my / 2 + outward[1] * 12
+    anchor = "middle" if abs(outward[0]) < 0.1 else "start" if outward[0] > 0 else "end"
+    kind = f'<tspan font-weight="700" fill="{RED}">{escape(edge.kind)}</tspan> ' if edge.kind else ""
+    reason = escape(sanitize_text(edge.why, 40))
     yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{kind}{reason}</text>'
 
 
-def _towards(begin: Point, end: Point, by: float) -> Point:
+def _towards(begin: Point, end: Point, distance: float) -> Point:
     length = hypot(end[0] - begin[0], end[1] - begin[1]) or 1
-    return begin[0] + (end[0] - begin[0]) * by / length, begin[1] + (end[1] - begin[1]) * by / length
+    return begin[0] + (end[0] - begin[0]) * distance / length, begin[1] + (end[1] - begin[1]) * distance / length
 
 
 def _head(begin: Point, end: Point) -> str:
-    """The corners of the head of an arrow."""
+    """Return the corners of an arrowhead as SVG polygon points."""
     length = hypot(end[0] - begin[0], end[1] - begin[1]) or 1
     ux, uy = (end[0] - begin[0]) / length, (end[1] - begin[1]) / length
     corners = [end, *((end[0] - 9 * ux + side * uy, end[1] - 9 * uy - side * ux) for side in (4, -4))]

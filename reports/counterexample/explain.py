@@ -1,7 +1,7 @@
-"""Evidence in plain words: one sentence that names what is wrong, then the operations that show it.
+"""Explains a counterexample (`Evidence`) with a headline that names the violation, and a table of its operations.
 
-Every sentence is checked against the whole history before it is said; where the particular one does not hold, a
-general one is used.
+The *culprit* is the operation whose response is reported as wrong. Each headline is verified against the history. If no
+specific message holds, a generic one is used.
 """
 
 import re
@@ -31,27 +31,27 @@ from .messages import headline
 from .stuck_point import state_lines, stuck_headline
 
 MOST_ROWS: Final = 40
-"""How many operations of one piece of evidence are shown."""
+"""The maximum number of operations shown per counterexample."""
 
 WIDE: Final = 100
-"""How many characters are shown of a transaction's steps."""
+"""The maximum length of a transaction's steps in a row, in characters."""
 
 SMALL: Final = 2_000
-"""In a history with fewer operations, all of them are used to find the names of clients."""
+"""Below this number of operations, client names are derived from the whole history."""
 
 FEW: Final = 2
-"""Up to how many faults of one family are named one by one."""
+"""Up to this many faults of one type are listed individually. More are summarized."""
 
 ALLOWED: Final = "its value is also allowed"
-"""The remark on a write that is shown only for this reason."""
+"""The remark on a write that is listed only because the culprit could have returned its value."""
 
 _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
-"""Matches quoted values too, so that nothing in them is taken for the number of an operation."""
+"""Matches `operation 3` and `operations 3, 7`. It also consumes quoted strings, so that their content is skipped."""
 
 
 @dataclass(frozen=True)
 class OperationRow:
-    """One operation of the evidence in words. `culprit` marks the one to look at first."""
+    """A formatted operation of the counterexample. `culprit` marks the one to look at first."""
 
     index: int
     client: str
@@ -61,19 +61,21 @@ class OperationRow:
     remark: str
     culprit: bool
     name: str = ""
-    """What the sentences call it, if they give names."""
+    """The name by which the explanation refers to the operation, such as `T1`, if any."""
 
 
 @dataclass(frozen=True)
 class Explanation:
-    """One piece of evidence in words: what is wrong, which operations show it, what the nemesis was doing.
+    """A formatted counterexample.
 
-    `about` says what the name of the anomaly means; "" where that is not known.
-
-    `rows` are the operations of the evidence around the culprit; `omitted` earlier ones and `later` ones are not among
-    them. `faults` is "" where nobody recorded the nemesis.
-    `steps` are sentences that say why the first one holds, and `cycle` a picture of
-    them, for transactions.
+    Attributes:
+        rows: The operations around the culprit.
+        omitted: The number of earlier operations that are not in `rows`.
+        later: The number of later operations that are not in `rows`.
+        faults: The active faults, or "" if the history has no nemesis events.
+        about: The anomaly's definition, or "" if it is unknown.
+        steps: Sentences that justify the headline.
+        cycle: The dependency cycle of transactions, as SVG.
     """
 
     anomaly: str
@@ -90,7 +92,7 @@ class Explanation:
     """The headline without times, if it has any."""
 
     def lines(self) -> tuple[str, ...]:
-        """The explanation as aligned plain text, the sentence first."""
+        """Return the explanation as aligned plain text, starting with the headline."""
         named = any(row.name for row in self.rows)
         cells = [
             (*((row.name,) if named else ()), row.client, row.request, row.answer, row.time, row.remark)
@@ -109,45 +111,48 @@ class Explanation:
     def left_out(self) -> str:
         """The line that says how many operations are not shown."""
         counts = {"earlier": self.omitted, "later": self.later}
-        some = " and ".join(f"{count:,} {word}" for word, count in counts.items() if count)
+        counts_text = " and ".join(f"{count:,} {word}" for word, count in counts.items() if count)
         is_one = self.omitted + self.later == 1
-        return f"{some} {'operation is' if is_one else 'operations are'} not shown."
+        return f"{counts_text} {'operation is' if is_one else 'operations are'} not shown."
 
 
 def explain(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
-    """The verdict's evidence as lines of plain text.
+    """Return the verdict's counterexamples as lines of plain text.
 
-    Times are shown as the file of another recorder has them. Other times are shown in seconds since `origin`
-    (nanoseconds), or since the first event where that is None.
+    An imported history keeps the timestamps of its file. Otherwise, times are shown in seconds since `origin`
+    (nanoseconds), which defaults to the start of the history.
     """
     return tuple(line for explanation in explanations(verdict, history, origin) for line in explanation.lines())
 
 
 def explanations(verdict: Verdict, history: History, origin: int | None = None) -> tuple[Explanation, ...]:
-    """One explanation for each piece of the verdict's evidence, in its order; times as in `explain`."""
+    """Return an explanation for each of the verdict's counterexamples, in order. See `explain` for `origin`."""
     if not verdict.evidence:
         return ()
     clock = format_of(history, origin)
     faults = spans(history.nemesis) if history.nemesis else None
     has_tags = str(verdict.details.get("model")).partition(":")[0] == "objects"
-    found = []
+    results = []
     for evidence in verdict.evidence:
         scope = evidence.operations if evidence.sentences else _scope(evidence, history)
         if evidence.sentences:
-            words = _told(evidence, faults, clock)
+            explanation = _told(evidence, faults, clock)
         else:
-            words = _explanation(evidence, history, scope, faults, clock, has_tags=has_tags)
-        concerned = (*scope, *filter(None, [_elsewhere(evidence, history)]))
-        names = client_names(history.operations if len(history) < SMALL else concerned, history.labels)
-        found.append(_with_clients(words, names))
-    return tuple(found)
+            explanation = _explanation(evidence, history, scope, faults, clock, has_tags=has_tags)
+        involved = (*scope, *filter(None, [_elsewhere(evidence, history)]))
+        names = client_names(history.operations if len(history) < SMALL else involved, history.labels)
+        results.append(_with_clients(explanation, names))
+    return tuple(results)
 
 
 def named_rows(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
-    """A line for each operation that an invalid verdict without evidence names by its number; times as in `explain`."""
+    """Return a line for each operation that the verdict's reason mentions by index.
+
+    This applies only to an invalid verdict without a counterexample. See `explain` for `origin`.
+    """
     if verdict.validity is not Validity.INVALID or verdict.evidence:
         return ()
-    numbers = {int(each) for found in _NUMBERED.findall(verdict.reason) for each in found.split(", ") if each}
+    numbers = {int(each) for listing in _NUMBERED.findall(verdict.reason) for each in listing.split(", ") if each}
     operations = [each for each in history if each.index in numbers][:MOST_ROWS] if numbers else []
     times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
     clock, names = format_of(history, origin).apart(times), client_names(operations, history.labels)
@@ -168,25 +173,28 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
 
 
 def around(operations: Sequence[Operation], culprit: int | None, most: int) -> slice:
-    """The places of at most so many operations in a row: the last ones, unless these do not include the culprit."""
-    place = next((place for place, each in enumerate(operations) if each.index == culprit), len(operations))
+    """Return a slice of up to `most` operations: the last ones, or earlier ones if needed to include the culprit."""
+    position = next((position for position, each in enumerate(operations) if each.index == culprit), len(operations))
     begin = max(0, len(operations) - most)
-    begin = begin if place >= begin else max(0, place - most * 3 // 4)
+    begin = begin if position >= begin else max(0, position - most * 3 // 4)
     return slice(begin, begin + most)
 
 
-def _with_clients(words: Explanation, names: Mapping[int, str]) -> Explanation:
+def _with_clients(explanation: Explanation, names: Mapping[int, str]) -> Explanation:
     return replace(
-        words,
-        headline=renamed(words.headline, names),
-        title=renamed(words.title, names),
-        steps=tuple(renamed(step, names) for step in words.steps),
-        rows=tuple(replace(row, client=renamed(row.client, names)) for row in words.rows),
+        explanation,
+        headline=renamed(explanation.headline, names),
+        title=renamed(explanation.title, names),
+        steps=tuple(renamed(step, names) for step in explanation.steps),
+        rows=tuple(replace(row, client=renamed(row.client, names)) for row in explanation.rows),
     )
 
 
 def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
-    """The operations on the key; on a register, which may have millions, those on the values in the evidence."""
+    """Return the operations on the counterexample's key.
+
+    A register may have millions, so return only the operations that involve the counterexample's values.
+    """
     if history.columns.functions <= READS | WRITERS | {"cas"} and history.is_whole:
         values = {value for each in evidence.operations for value in (each.input, each.output)}
         values |= {text.strip('"') for text in evidence.answers}
@@ -195,17 +203,17 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
 
 
 def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) -> Explanation:
-    """The explanation of what the checker has put into words itself."""
+    """Build the explanation from sentences that the checker supplied."""
     headline, *steps = evidence.sentences
     operations = evidence.operations
     times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
-    fine, parts = clock.apart(times), {each.index: each for each in evidence.relaxed}
+    row_clock, relaxed = clock.apart(times), {each.index: each for each in evidence.relaxed}
 
     def row(number: int, operation: Operation) -> OperationRow:
-        found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), fine, WIDE)
-        remarks = (found.remark, "steps on other keys omitted" if operation.index in parts else "")
-        time = "" if times == {clock.origin} else found.time  # the operations were built without times
-        return replace(found, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
+        base_row = _row(relaxed.get(operation.index, operation), replace(evidence, relaxed=()), row_clock, WIDE)
+        remarks = (base_row.remark, "steps on other keys omitted" if operation.index in relaxed else "")
+        time = "" if times == {clock.origin} else base_row.time  # the operations were built without times
+        return replace(base_row, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
 
     return Explanation(
         anomaly=evidence.anomaly,
@@ -229,45 +237,50 @@ def _explanation(
     *,
     has_tags: bool,
 ) -> Explanation:
-    # The evidence may hold widened copies; people are shown the operations as they were recorded.
+    # The counterexample may contain widened copies of operations. Show the recorded ones.
     recorded = {operation.index: operation for operation in scope}
     operations = sorted((recorded.get(o.index, o) for o in evidence.operations), key=lambda o: o.call)
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
-    shown, elsewhere = around(operations, evidence.culprit, MOST_ROWS), _elsewhere(evidence, history)
+    window, elsewhere = around(operations, evidence.culprit, MOST_ROWS), _elsewhere(evidence, history)
     refusals = _refusals(evidence, operations)
     remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED)
     remarks |= {elsewhere: f"to another key, {format_key(elsewhere.key)}"} if elsewhere else {}
     remarks |= dict.fromkeys(refusals, "would explain the result if it took effect")
-    listed = sorted({each.index: each for each in (*operations[shown], *remarks)}.values(), key=lambda o: o.call)
-    # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
-    answered = {operation.completed for operation in operations if operation.completed is not None}
-    sentence, fine = clock.apart(answered), clock.apart(answered | {each.invoked for each in operations})
+    listed = sorted({each.index: each for each in (*operations[window], *remarks)}.values(), key=lambda o: o.call)
+    # The headline has only completion times. Rows also have invocation times, so they may need more digits.
+    completions = {operation.completed for operation in operations if operation.completed is not None}
+    headline_clock, row_clock = (
+        clock.apart(completions),
+        clock.apart(completions | {each.invoked for each in operations}),
+    )
     constraints = len(evidence.constraints) if evidence.is_proof else 1  # Only the culprit is certain then.
     case = AnomalyContext(
-        evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, sentence, evidence.answers
+        evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, headline_clock, evidence.answers
     )
     case = replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)
-    words = Explanation(
+    explanation = Explanation(
         anomaly=evidence.anomaly,
         key=format_key(evidence.key),
         headline=headline(case),
         title=headline(replace(case, clock=TimeFormat(labels=Labels(times="none")))),
-        rows=tuple(_row(each, evidence, fine, remark=remarks.get(each, "")) for each in listed),
-        omitted=shown.start,
-        later=max(0, len(operations) - shown.stop),
+        rows=tuple(_row(each, evidence, row_clock, remark=remarks.get(each, "")) for each in listed),
+        omitted=window.start,
+        later=max(0, len(operations) - window.stop),
         faults=_faults_in_words(operations, faults, clock),
         about=about(evidence.anomaly),
     )
     if evidence.stuck is None or culprit is None:
-        return words
+        return explanation
     if evidence.anomaly == UNNAMED or not evidence.is_proof:
-        when = sentence.when(culprit.completed)
+        when = headline_clock.when(culprit.completed)
         title = stuck_headline(evidence, evidence.stuck, culprit, "")
-        words = replace(words, headline=stuck_headline(evidence, evidence.stuck, culprit, when), title=title)
+        explanation = replace(
+            explanation, headline=stuck_headline(evidence, evidence.stuck, culprit, when), title=title
+        )
     as_recorded = replace(evidence, optional=frozenset(), relaxed=())
-    near = (recorded.get(each.index, each) for each in evidence.stuck.operations)
-    rows = tuple(replace(_row(each, as_recorded, fine), name=f"operation {each.index}") for each in near)
-    return replace(words, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
+    nearby = (recorded.get(each.index, each) for each in evidence.stuck.operations)
+    rows = tuple(replace(_row(each, as_recorded, row_clock), name=f"operation {each.index}") for each in nearby)
+    return replace(explanation, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
 
 
 def _elsewhere(evidence: Evidence, history: History) -> Operation | None:
@@ -275,14 +288,14 @@ def _elsewhere(evidence: Evidence, history: History) -> Operation | None:
 
 
 def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Operation, ...]:
-    """The refused writes that the checker has added to evidence without a pattern, because they would explain it."""
+    """Return the failed writes that the checker added as context, because they would explain the violation."""
     if UNNAMED not in (evidence.anomaly, evidence.formerly) and evidence.formerly != "refused, yet visible":
         return ()
     return tuple(each for each in operations if each.index in evidence.context and each.outcome == "fail")
 
 
 def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[Operation]:
-    """For each value that a read had to return and that the evidence does not show, the last write of it."""
+    """Yield the last write of each value that the read could have returned, unless the counterexample has the value."""
     culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
     if culprit is None or culprit.f not in READS:
         return
@@ -290,7 +303,7 @@ def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[
     unseen = set(evidence.answers) - {format_value(each.value) for each in values}
     writes = (each for each in scope if not refused(each) and not culprit.precedes(each))
     yield from {
-        text: each for each in writes if (it := given(each)) and (text := format_value(it.value)) in unseen
+        text: each for each in writes if (written := given(each)) and (text := format_value(written.value)) in unseen
     }.values()
 
 
@@ -329,12 +342,14 @@ def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | N
         return ""
     first = min(operation.invoked for operation in operations)
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
-    during = active(faults, first, last)
-    if not during:
+    active_faults = active(faults, first, last)
+    if not active_faults:
         clock = clock.apart({first, last})
         return f"No fault was active between {clock.at(first)} and {clock.at(last)}."
-    families = Counter(fault.family for fault in during)
-    told = [in_words(fault, clock) for fault in during if families[fault.family] <= FEW]
-    many = ([each for each in during if each.family == family] for family, times in families.items() if times > FEW)
-    told += [series_in_words(series, clock) for series in many]
-    return f"Active faults: {'; '.join(told)}."
+    families = Counter(fault.family for fault in active_faults)
+    descriptions = [in_words(fault, clock) for fault in active_faults if families[fault.family] <= FEW]
+    frequent = (
+        [each for each in active_faults if each.family == family] for family, count in families.items() if count > FEW
+    )
+    descriptions += [series_in_words(series, clock) for series in frequent]
+    return f"Active faults: {'; '.join(descriptions)}."

@@ -69,7 +69,6 @@ MEANINGS: Final[Mapping[str, str]] = {
         "The operations shown have no valid linearization, and the violation matches none of the named anomalies."
     ),
 }
-"""The meaning of each name."""
 
 OF_TRANSACTIONS: Final[Mapping[str, str]] = {
     "G0": "Dirty write: transactions overwrite each other's writes in a cycle.",
@@ -97,10 +96,10 @@ OF_TRANSACTIONS: Final[Mapping[str, str]] = {
     "cyclic versions": "The inferred version order of a register contains a cycle.",
     "no order": "No version order is consistent with the reads of these register transactions.",
 }
-"""The same for those of transactions, of which docs/reference/models.md has a table."""
+"""The meanings of transaction anomalies, which docs/reference/models.md lists in a table."""
 
 
 def about(anomaly: str) -> str:
-    """The meaning of the name; "" for a name that a user's model gave."""
+    """Return the anomaly's meaning, or "" for an unknown name, such as one from a user's model."""
     kind = anomaly.partition(" (")[0].removesuffix("-process").removesuffix("-realtime")
     return MEANINGS.get(anomaly) or OF_TRANSACTIONS.get(kind, "")

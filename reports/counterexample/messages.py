@@ -1,7 +1,7 @@
-"""One true sentence for each kind of anomaly.
+"""Chooses the headline for an anomaly.
 
-A candidate sentence is said only if the whole history of the key bears it out; the last candidate, which only repeats
-what the checker proved, always holds.
+A *finder* yields the messages of one pattern that it has verified against the key's history. The first message found is
+used. The fallback, `_generic`, only restates the checker's result, so it always holds.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -18,14 +18,14 @@ from .cas_chains import skipped_write
 from .context import MOST_OBSERVERS, AnomalyContext
 
 LONGEST_TEXT: Final = 2_000
-"""Up to how many characters a value is searched for what was appended twice."""
+"""Values with more characters are not searched for duplicate appends."""
 
 LONGEST_EXPECTED: Final = 60
 """A longer list of allowed results is left out of a sentence that names the conflicting operation."""
 
 
 def headline(case: AnomalyContext) -> str:
-    """One sentence that says what is wrong."""
+    """Return one sentence that describes the violation."""
     finders = (_of_conditions,) if case.has_tags else (*SENTENCES.get(case.anomaly, ()), *ANY)
     return next(chain.from_iterable(finder(case) for finder in finders), None) or _generic(case)
 
@@ -33,24 +33,24 @@ def headline(case: AnomalyContext) -> str:
 def _never_written(case: AnomalyContext) -> Iterator[str]:
     for reader, value in _observations(case):
         attempts = case.try_to_install(value)
-        appends = any(operation.f == "append" for operation in case.scope)
-        if isinstance(value, str) and appends:
+        has_appends = any(operation.f == "append" for operation in case.scope)
+        if isinstance(value, str) and has_appends:
             if not can_be_composed(value, case.scope):
                 yield f"{_did(case, reader)}, which no sequence of puts and appends{_of_key(case, ' on ')} produces"
         elif not attempts and value is not None:
             written = (left.value for each in case.scope if (left := given(each)) is not None)
-            alike = next(
+            lookalike = next(
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
             yield f"{_did(case, reader)}, but " + (
                 f"no operation writes {format_value(value, 40)}{_of_key(case, ' to ')}"
-                if alike is None
-                else f"{format_value(alike, 40)} was written: {format_value(value, 40)} has a different type"
+                if lookalike is None
+                else f"{format_value(lookalike, 40)} was written: {format_value(value, 40)} has a different type"
             )
 
 
 def _another_type(case: AnomalyContext) -> Iterator[str]:
-    """A value came back as another type than it was written with, such as 1 as 1.0."""
+    """Describe a value that was read with a different type than it was written with, such as 1.0 for 1."""
     for reader, value in _observations(case):
         written = [left.value for each in case.try_to_install(value) if (left := given(each)) is not None]
         if written and not any(same(each, value) for each in written):
@@ -59,16 +59,16 @@ def _another_type(case: AnomalyContext) -> Iterator[str]:
 
 
 def _refused_yet_visible(case: AnomalyContext) -> Iterator[str]:
-    for reader, found, verb, attempts in _finds(case):
+    for reader, observation, verb, attempts in _finds(case):
         if all(refused(attempt) for attempt in attempts):
             if len(attempts) == 1:
                 (only,) = attempts
                 yield (
-                    f"{found}, but the only operation that {verb}, {_whose(only, reader)}, "
+                    f"{observation}, but the only operation that {verb}, {_whose(only, reader)}, "
                     f"{_refusal(only)}{_at(case, only)}"
                 )
             else:
-                yield f"{found}, but every operation that {verb} failed"
+                yield f"{observation}, but every operation that {verb} failed"
 
 
 def _explained_by_refusal(case: AnomalyContext) -> Iterator[str]:
@@ -92,34 +92,34 @@ def _of_another_key(case: AnomalyContext) -> Iterator[str]:
 
 
 def _read_before_write(case: AnomalyContext) -> Iterator[str]:
-    for reader, found, verb, tried in _finds(case):
-        attempts = [attempt for attempt in tried if not refused(attempt)] or tried
+    for reader, observation, verb, all_attempts in _finds(case):
+        attempts = [attempt for attempt in all_attempts if not refused(attempt)] or all_attempts
         if all(reader.precedes(attempt) for attempt in attempts):
             first = min(attempts, key=lambda attempt: attempt.call)
             which = "the only operation" if len(attempts) == 1 else "the first operation"
-            others = ", excluding failed ones," * (len(attempts) < len(tried))
+            others = ", excluding failed ones," * (len(attempts) < len(all_attempts))
             invoked = case.clock.at(first.invoked) or "later"
-            yield f"{found}, but {which} that {verb}{others} was not invoked until {invoked}"
+            yield f"{observation}, but {which} that {verb}{others} was not invoked until {invoked}"
 
 
 def _overwritten(case: AnomalyContext) -> Iterator[str]:
-    """The value read was replaced, for certain, before the read began, and nothing wrote it again."""
+    """Describe a read of a value that was definitely overwritten before the read began, and not written again."""
     # The report's title names the expected value, so cite the write of that value if possible.
-    expected = [each for each in case.scope if (it := left(each)) and format_value(it.value) in case.answers]
+    expected = [each for each in case.scope if (written := left(each)) and format_value(written.value) in case.answers]
     earlier = [each for each in expected if case.culprit is not None and each.precedes(case.culprit)]
     candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
     for reader, value in _observations(case):
         writers = case.may_install(value)
         for newer in candidates:
-            replaced = left(newer)
-            if replaced is None or replaced.value == value or not newer.precedes(reader):
+            new_value = left(newer)
+            if new_value is None or new_value.value == value or not newer.precedes(reader):
                 continue
             if all(writer.precedes(newer) or reader.precedes(writer) for writer in writers):
                 yield f"{_with_expected(case, reader)} ({_acknowledged(case, newer)})"
 
 
 def _seen_replaced(case: AnomalyContext) -> Iterator[str]:
-    """Another process had seen a newer value before the read began, and nothing wrote the old one again."""
+    """Describe a read of an old value that was not written again after an earlier operation observed a newer one."""
     for reader, value in _observations(case):
         writers = case.may_install(value)
         for other, newer in _observations(case):
@@ -149,8 +149,8 @@ def _lost_append(case: AnomalyContext) -> Iterator[str]:
 
 def _skipped_by_chain(case: AnomalyContext) -> Iterator[str]:
     culprit = case.culprit
-    if culprit is not None and (found := skipped_write(culprit, case.operations, case.scope)):
-        start, write = found
+    if culprit is not None and (skipped := skipped_write(culprit, case.operations, case.scope)):
+        start, write = skipped
         yield (
             f"{_did(case, culprit)} ({_acknowledged(case, write)}); "
             f"the replaced value derives from the older {noun(start, 40)}"
@@ -176,7 +176,7 @@ def _swapped_twice(case: AnomalyContext) -> Iterator[str]:
 
 
 def _of_conditions(case: AnomalyContext) -> Iterator[str]:
-    """Sentences on an object store's answer to the culprit. The rows show the other operations."""
+    """Describe the culprit's response from an object store. The rows show the other operations."""
     culprit, on = case.culprit, _of_key(case, " on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return
@@ -200,20 +200,24 @@ def _appended_twice(case: AnomalyContext) -> Iterator[str]:
 
 
 def _another_total(case: AnomalyContext) -> Iterator[str]:
-    """Two reads of the same accounts found different sums."""
-    if case.culprit is None or (found := _total(case.culprit)) is None:
+    """Describe two reads of the same accounts with different totals."""
+    if case.culprit is None or (total := _total(case.culprit)) is None:
         return
     for other in chain(case.operations, case.scope):
-        there = _total(other) if other.input == case.culprit.input else None
-        if there is not None and there != found and (found > there) == (case.anomaly == "money appeared"):
+        other_total = _total(other) if other.input == case.culprit.input else None
+        if (
+            other_total is not None
+            and other_total != total
+            and (total > other_total) == (case.anomaly == "money appeared")
+        ):
             yield (
-                f"{_did(case, case.culprit)}, a total of {found} (process {other.process} read a total of "
-                f"{there}{_at(case, other)})"
+                f"{_did(case, case.culprit)}, a total of {total} (process {other.process} read a total of "
+                f"{other_total}{_at(case, other)})"
             )
 
 
 def _total(operation: Operation) -> int | None:
-    """The sum of the balances that a read found."""
+    """Return the sum of the balances that a read returned, or None for any other operation or result."""
     balances = operation.output
     if operation.f != "read" or operation.outcome != "ok" or not isinstance(balances, tuple):
         return None
@@ -222,7 +226,7 @@ def _total(operation: Operation) -> int | None:
 
 
 def _generic(case: AnomalyContext) -> str:
-    many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
+    subject = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.culprit.f == "cas" and case.answers == ("false",):
         return f"{_did(case, case.culprit)}, but the compare-and-set should have returned false"
     if case.culprit is not None and case.answers:
@@ -230,15 +234,17 @@ def _generic(case: AnomalyContext) -> str:
     if case.culprit is not None and case.constraints == 1:
         return f"{_did(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (observed_value(case.culprit) or case.culprit.f not in WRITERS):
-        return f"{_did(case, case.culprit)}, so {many} are not linearizable"
-    return f"there is no linearization of {many}{_of_key(case, ' on ')}"
+        return f"{_did(case, case.culprit)}, so {subject} are not linearizable"
+    return f"there is no linearization of {subject}{_of_key(case, ' on ')}"
 
 
 Finder = Callable[[AnomalyContext], Iterator[str]]
 
 ANY: Final[tuple[Finder, ...]] = (_overwritten, _seen_replaced, _lost_append, _appended_twice, _skipped_by_chain)
-"""Tried for every anomaly, once the sentences of its own kind do not hold. Those about values that nobody wrote are
-not among them: only the checker knows the initial value."""
+"""The finders for all anomalies, tried after the specific ones.
+
+`_never_written` is not among them, because only the checker knows the initial value.
+"""
 
 SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
     "value nobody wrote": (_another_type, _never_written),
@@ -271,9 +277,9 @@ def _observations(case: AnomalyContext) -> Iterator[tuple[Operation, Value]]:
 
 
 def _finds(case: AnomalyContext) -> Iterator[tuple[Operation, str, str, list[Operation]]]:
-    """What was seen and who would have written it: the observer, what it saw in words, and the attempts.
+    """Yield `(reader, observation text, verb phrase, attempted writes)` for each observed value with such attempts.
 
-    Where values grow by appending, each piece of the value is looked at by itself. Nothing without attempts.
+    If the counterexample has appends, yield a tuple for each appended piece in the value instead.
     """
     appended = dict.fromkeys(o.input for o in case.operations if o.f == "append")
     for reader, value in _observations(case):
@@ -306,21 +312,21 @@ def _mentions(operation: Operation, piece: str) -> bool:
 
 
 def _did(case: AnomalyContext, operation: Operation) -> str:
-    """What an observer saw, as in `process 3 read x = 4 at 1.204 s`; of others, what they were answered."""
+    """Describe the value that an operation observed, as in `process 3 read x = 4 at 1.204 s`, or else its response."""
     seen = observed_value(operation)
     if seen is None:
-        asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
+        request_text = f"{request(operation, 40)}{_of_key(case, ' on ')}"
         response = format_response(operation, 60, has_result=operation == case.culprit and bool(case.answers))
-        got = format_value(operation.output) if isinstance(operation.output, bool) else response
-        return f"process {operation.process}'s {asked} returned {got}{_at(case, operation)}"
-    what = f"{_of_key(case, ' ', ' =')} {format_value(seen.value, 40)}"
+        result = format_value(operation.output) if isinstance(operation.output, bool) else response
+        return f"process {operation.process}'s {request_text} returned {result}{_at(case, operation)}"
+    value_text = f"{_of_key(case, ' ', ' =')} {format_value(seen.value, 40)}"
     verb = "read" if operation.f in ("read", "get") else "observed"
     if operation.f == "cas" and left(operation) is not None:
-        asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
-        return f"process {operation.process}'s {asked} succeeded{_at(case, operation)}"
+        request_text = f"{request(operation, 40)}{_of_key(case, ' on ')}"
+        return f"process {operation.process}'s {request_text} succeeded{_at(case, operation)}"
     if operation.f == "append":
         verb = f"appended {format_value(operation.input, 40)} and got"
-    return f"process {operation.process} {verb}{what}{_at(case, operation)}"
+    return f"process {operation.process} {verb}{value_text}{_at(case, operation)}"
 
 
 def _refusal(operation: Operation) -> str:
@@ -343,8 +349,12 @@ def _only_one_writes(case: AnomalyContext, value: Value) -> str:
 
 
 def _whose(operation: Operation, reader: Operation) -> str:
-    what = noun(operation, 40)
-    return f"its own {what}" if operation.process == reader.process else f"the {what} by process {operation.process}"
+    description = noun(operation, 40)
+    return (
+        f"its own {description}"
+        if operation.process == reader.process
+        else f"the {description} by process {operation.process}"
+    )
 
 
 def _of_key(case: AnomalyContext, before: str, after: str = "") -> str:

@@ -17,5 +17,5 @@ def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
 
 
 def response_text(exchange: Exchange) -> str:
-    """The status and the quoted text, as in `503 'leader not found'`."""
+    """Return the status and the quoted text, as in `503 'leader not found'`."""
     return str(Response(exchange.text, exchange.status))

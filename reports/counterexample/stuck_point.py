@@ -15,7 +15,10 @@ STATE_WIDTH: Final = 120
 
 
 def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when: str) -> str:
-    """`process 3's balance returned 57 at 1.2 s; expected 112 or 120`. Only `evidence.answers` is a complete list."""
+    """Return a headline such as `process 3's balance returned 57 at 1.2 s; expected 112 or 120`.
+
+    Only `evidence.answers` lists all valid responses. The responses from `stuck.states` are shown as examples.
+    """
     output = elided(value_text(wrong.output))
     result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
     if evidence.answers:
@@ -27,7 +30,7 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when
 
 
 def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
-    """Where the search stopped, and a line for each state."""
+    """Yield a line that says where the search stopped, then a line for each possible state."""
     progress = (
         f"The search linearized {pluralize(stuck.linearized, 'operation')} and got stuck at operation {wrong.index}."
     )
@@ -42,7 +45,7 @@ def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
 
 
 def elided(text: str, limit: int = WIDTH) -> str:
-    """The text without its middle, because strings and queues grow at their end."""
+    """Shorten the text by removing its middle. The end matters, because strings and queues grow there."""
     if len(text) <= limit:
         return text
     head, tail = text[: limit // 3], text[-(2 * limit // 3) :]

@@ -75,7 +75,7 @@ def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
 
 
 def file_text(file: FileCall) -> str:
-    """A file system call without its data, such as `write log, 20 bytes at offset 160`."""
+    """Format a file system call without its data, as in `write log, 20 bytes at offset 160`."""
     call = f"{'lost ' * file.lost}{'interrupted ' * file.interrupted}{file.call} {file.path}".strip()
     if file.new_path:
         return f"{call} → {file.new_path}"
@@ -214,10 +214,10 @@ def _sent(send: Send, event: Event, context: RowContext) -> str:
     if message.is_decoded and not message.fields:
         return data
     fields = message_fields(message, event.node, send.to, event, context)
-    shown = [field for field in fields if is_short(field)] or [
+    short_fields = [field for field in fields if is_short(field)] or [
         field for field in fields[:1] if len(field) <= LONGEST_CHANGE
     ]
-    return " ".join(filter(None, ("sends", message.type, *shown, data)))
+    return " ".join(filter(None, ("sends", message.type, *short_fields, data)))
 
 
 def _response_reason(event: Event, context: RowContext) -> list[str]:

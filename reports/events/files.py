@@ -10,11 +10,11 @@ import msgspec
 from ..formatting.text import encodable
 
 LEVEL: Final = 3
-"""How hard to compress: to a ninth, in a fifth of the time that it takes to write the lines."""
+"""The gzip level. It compresses to a ninth, in a fifth of the time that it takes to write the lines."""
 
 
 def as_line(row: object) -> bytes:
-    """The row as a line; a string that describes it, if it holds what has no encoding."""
+    """Encode a row as a JSON line. If it cannot be encoded, encode its `ascii()` representation instead."""
     try:
         return msgspec.json.encode(row) + b"\n"
     except (OverflowError, TypeError, ValueError):
@@ -22,7 +22,7 @@ def as_line(row: object) -> bytes:
 
 
 def as_json(value: object) -> bytes:
-    """The value as JSON in an order that never varies, whatever its strings hold (`encodable`)."""
+    """Encode a value as JSON in a deterministic order, escaping any lone surrogates in its strings."""
     try:
         return msgspec.json.encode(value, order="deterministic")
     except UnicodeEncodeError:
@@ -33,21 +33,21 @@ def _encodable(value: Any) -> Any:
     if isinstance(value, str):
         return encodable(value)
     if isinstance(value, dict):
-        return {_encodable(name): _encodable(held) for name, held in value.items()}
+        return {_encodable(name): _encodable(item) for name, item in value.items()}
     return [*map(_encodable, value)] if isinstance(value, list | tuple) else value
 
 
 def compressed(rows: Iterable[object]) -> bytes:
-    """The rows as lines in a gzip file, which may be put behind another."""
+    """Encode the rows as gzipped JSON Lines. The result can be appended to another gzip file."""
     return gzip.compress(b"".join(map(as_line, rows)), LEVEL, mtime=0)
 
 
 def rows_in(compressed: bytes) -> Iterator[Any]:
-    """The rows of a gzip file of lines."""
+    """Decode gzipped JSON Lines."""
     yield from msgspec.json.Decoder().decode_lines(gzip.decompress(compressed))
 
 
 def opened(path: Path) -> IO[str]:
-    """Open a file of lines, or the one beside it that is compressed: `messages.jsonl.gz` for `messages.jsonl`."""
-    beside = path.with_name(f"{path.name}.gz")
-    return path.open(encoding="utf-8") if path.exists() else gzip.open(beside, "rt", encoding="utf-8")
+    """Open a text file or, if it does not exist, its compressed version, such as `messages.jsonl.gz`."""
+    gzip_path = path.with_name(f"{path.name}.gz")
+    return path.open(encoding="utf-8") if path.exists() else gzip.open(gzip_path, "rt", encoding="utf-8")

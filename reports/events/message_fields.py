@@ -30,15 +30,15 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
             continue
         if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
             continue
-        shown = compact(value, LONGEST_FIELD)
-        if shown is None:
+        text = compact(value, LONGEST_FIELD)
+        if text is None:
             continue
         if is_request and _is_operation_word(value, context):
-            informative.append(shown)
+            informative.append(text)
         elif name in _MAELSTROM_IDS or (value is None and not is_response):
-            minor.append(f"{name}={shown}")
+            minor.append(f"{name}={text}")
         else:
-            informative.append(f"{name}={shown}")
+            informative.append(f"{name}={text}")
     if is_request or is_response:
         informative.sort(key=lambda field: not is_short(field))
     else:

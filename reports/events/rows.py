@@ -31,7 +31,7 @@ class Row(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The row without its place."""
+        """The row without its node column."""
         event = f"{self.label} {self.detail}".strip()
         return f"{event} ⇒ {self.effect}" if self.effect else event
 
@@ -84,8 +84,8 @@ def row_of(event: Event, keys: Sequence[str] = ()) -> Row:
 
 def cells_of(event: Event, context: RowContext, *, all_effects: bool = False) -> Cells:
     effects = effects_of(event, context)
-    shown = effects.main + effects.others if all_effects else effects.main
-    return msgspec.structs.replace(_event_cells(event, context), effects=shown, code=_code(event, context))
+    visible_effects = effects.main + effects.others if all_effects else effects.main
+    return msgspec.structs.replace(_event_cells(event, context), effects=visible_effects, code=_code(event, context))
 
 
 def field_texts(message: Message) -> list[str]:
@@ -94,14 +94,14 @@ def field_texts(message: Message) -> list[str]:
 
 
 def message_text(message: Message) -> str:
-    """The content of a message, without its type."""
+    """Format the content of a message, without its type."""
     fields = field_texts(message)
     size = pluralize(message.size, "byte") if message.size and not fields else ""
     return " ".join(filter(None, (*fields, message.data or size)))
 
 
 def change_text(change: Change, limit: int = 40) -> str:
-    """A change, such as `term: 1 → 2` or `log += [7]`."""
+    """Format a change, as in `term: 1 → 2` or `log += [7]`."""
     if change.appended is not UNSET:
         return f"{path_text(change.path)} += {text(change.appended, limit)}"
     before, after = text(change.before, 10_000), text(change.after, 10_000)
@@ -123,7 +123,7 @@ def _place(event: Event) -> str:
 
 
 def _event_cells(event: Event, context: RowContext) -> Cells:
-    place = _place(event)
+    nodes = _place(event)
     if event.kind == "send" and event.sends:
         return _message_cells(event.sends[0].message, event.node, event.sends[0].to, event, context)
     if event.message is not None:
@@ -131,14 +131,14 @@ def _event_cells(event: Event, context: RowContext) -> Cells:
     if event.kind == "file" and event.files:
         file = event.files[0]
         label = f"{file_text(file)}:" if file.data else file_text(file)
-        return Cells(place, label, payload=truncate_text(file.data, LONGEST), note=event.text)
+        return Cells(nodes, label, payload=truncate_text(file.data, LONGEST), note=event.text)
     if event.kind == "role":
-        return Cells(place, "role", note=role_change(event) + " (polled)" * event.approximate_time)
+        return Cells(nodes, "role", note=role_change(event) + " (polled)" * event.approximate_time)
     if event.kind == "timer":
-        return Cells(place, "timer", note=event.text)
+        return Cells(nodes, "timer", note=event.text)
     if event.kind in ("log", "event", "crash"):
-        return Cells(place, event.kind, payload=truncate_text(event.text, LONGEST))
-    return Cells(place, truncate_text(event.text, 2 * LONGEST) or event.kind)
+        return Cells(nodes, event.kind, payload=truncate_text(event.text, LONGEST))
+    return Cells(nodes, truncate_text(event.text, 2 * LONGEST) or event.kind)
 
 
 def _message_cells(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> Cells:

@@ -1,7 +1,7 @@
 """The event schema of every mode: the content of `trace.json.gz`.
 
-Each `Event` is one thing that was recorded. Heuristics may select events (`Event.key`), but never add claims. Whatever
-reruns or an analysis conclude is a labelled field of `Conclusions`. Times are nanoseconds on the clock of the history.
+Each `Event` is one thing that was recorded. Heuristics may select events (`Event.key`), but never add claims. Results
+of reruns and analyses are labelled fields of `Conclusions`. Times are nanoseconds on the history's clock.
 """
 
 from typing import Any, Final, Literal
@@ -203,7 +203,7 @@ class Event(_Record, frozen=True, kw_only=True):
     operation: int | None = None
     """The index of an operation in the history."""
     fault: int | None = None
-    """The unit of a fault, as in `RunRecord.effects`."""
+    """The fault's id (`unit` in `RunRecord.effects`)."""
     targets: tuple[str, ...] = ()
     role: str = ""
     """The node's role after the event."""
@@ -273,7 +273,7 @@ class Conclusions(_Record, frozen=True, kw_only=True):
     required_faults: tuple[int, ...] = ()
     needs_no_fault: bool = False
     point_of_no_return: int | None = None
-    """The id of the event after which nearly every rerun fails, whatever the message delays."""
+    """The id of the event after which nearly every rerun fails, regardless of message delays."""
     executed_twice: tuple[tuple[int, int], ...] = ()
     """Pairs of an operation and the id of the event that executed it again."""
     look_at: tuple[int, ...] = ()
@@ -281,7 +281,7 @@ class Conclusions(_Record, frozen=True, kw_only=True):
 
 
 class FinalState(_Record, frozen=True):
-    """What a server waits for at the end of a liveness failure: timers, messages in flight, and suspended tasks."""
+    """A server's pending timers, in-flight messages and suspended tasks at the end of a liveness failure."""
 
     node: str
     is_up: bool

@@ -8,7 +8,7 @@ from .schema import Change, Event, Json, Trace, Window
 
 
 def states(trace: Trace, window: Window) -> Iterator[tuple[Event, dict[str, Json]]]:
-    """Each event of the window, with the state of every node after it."""
+    """Yield each event of the window, with the state of every node after it."""
     current: dict[str, Json] = window.snapshots
     for event in trace.events:
         if window.first <= event.id <= window.last:
@@ -18,13 +18,13 @@ def states(trace: Trace, window: Window) -> Iterator[tuple[Event, dict[str, Json
 
 
 def state_after(trace: Trace, event_id: int) -> dict[str, Json]:
-    """The state of every node after an event; empty if no state was recorded there."""
+    """Return the state of every node after an event, or an empty dict if no state was recorded there."""
     windows = (window for window in trace.windows if window.first <= event_id <= window.last)
     return next((state for window in windows for event, state in states(trace, window) if event.id == event_id), {})
 
 
 def value_at(value: Json, path: Sequence[str]) -> Json:
-    """The part of a value at a path, or UNSET."""
+    """Return the part of a value at a path, or UNSET."""
     for segment in path:
         value = value.get(segment, UNSET) if isinstance(value, dict) else UNSET
     return value
@@ -54,7 +54,7 @@ def _is_record(value: Json) -> bool:
 
 
 def _applied(value: Json, path: Sequence[str], change: Change) -> Json:
-    """A copy of the value with the change at `path`. It shares all unchanged parts."""
+    """Return a copy of the value with the change applied at `path`. Unchanged parts are shared."""
     if path:
         copy = {**value, path[0]: _applied(value.get(path[0], {}), path[1:], change)}
         if copy[path[0]] is UNSET:

@@ -28,7 +28,7 @@ _ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
 
 
 def encode(value: Any, depth: int = 50, ancestors: tuple[int, ...] = ()) -> Json:
-    """The value as JSON, down to a depth. `ancestors` has the ids of the enclosing values, to detect cycles."""
+    """Encode a value as JSON, down to `depth`. `ancestors` has the ids of the enclosing values, to detect cycles."""
     kind = type(value)
     if value is None or kind is bool or (kind in (int, float) and abs(value) < _LARGEST_EXACT):
         return value
@@ -55,21 +55,21 @@ def unavailable(value: object) -> str:
 
 
 def without_addresses(representation: str) -> str:
-    """The addresses of objects differ between equal runs."""
+    """Remove memory addresses, which differ between otherwise identical runs."""
     return re.sub(r" at 0x[0-9a-fA-F]+", "", representation)
 
 
 def payload_text(data: bytes, limit: int = 2_000) -> str:
-    """The first bytes of a payload as text, with escapes for other bytes."""
+    """Decode the first `limit` bytes of a payload, escaping invalid UTF-8."""
     return data[:limit].decode(errors="backslashreplace") + "…" * (len(data) > limit)
 
 
 def segment(key: object) -> str:
-    """The path segment of an attribute or a key."""
+    """Return the path segment for an attribute or a key."""
     if type(key) is str and key.replace("/", "_").isidentifier():
         return f".{key}"
-    shown = "".join(_pieces(encode(key)))
-    return shown if type(key) is tuple and len(key) > 1 else f"[{shown}]"
+    key_text = "".join(_pieces(encode(key)))
+    return key_text if type(key) is tuple and len(key) > 1 else f"[{key_text}]"
 
 
 def path_text(path: Sequence[str]) -> str:
@@ -82,13 +82,13 @@ def path_text(path: Sequence[str]) -> str:
 
 
 def text(value: Json, limit: int = 200) -> str:
-    """An encoded value on one line of at most `limit` characters."""
-    shown = ""
+    """Format an encoded value on one line, truncated after `limit` characters."""
+    result = ""
     for piece in _pieces(value):
-        shown += piece
-        if len(shown) > limit:
+        result += piece
+        if len(result) > limit:
             break
-    return truncate_text(shown, limit)
+    return truncate_text(result, limit)
 
 
 def compact(value: Json, limit: int) -> str | None:
@@ -97,12 +97,12 @@ def compact(value: Json, limit: int) -> str | None:
     >>> compact({"$": "Ballot", ".number": 1, ".node": "s4"}, 10), compact(list(range(9)), 10)
     ('(1, s4)', None)
     """
-    shown = ""
+    result = ""
     for piece in _pieces(value, is_compact=True):
-        shown += piece
-        if len(shown) > limit:
+        result += piece
+        if len(result) > limit:
             return None
-    return shown
+    return result
 
 
 def is_word(value: Json) -> bool:
@@ -124,7 +124,7 @@ def words_in(value: Json) -> set[str]:
 
 
 def has_key(value: Json, keys: Sequence[str]) -> bool:
-    """Whether an encoded value has all words of one of the keys."""
+    """Return whether an encoded value contains all words of one of the keys."""
     words = words_in(value) if keys else set()
     return any(words_in(key) <= words for key in keys)
 
@@ -150,7 +150,7 @@ def _encode_object(value: Any, depth: int, ancestors: tuple[int, ...]) -> Json:
 
 
 def _pieces(value: Json, is_compact: bool = False) -> Iterator[str]:
-    """The text in pieces, so that the start of a large value is cheap."""
+    """Yield the text lazily, so that formatting only the start of a large value is cheap."""
     if value is msgspec.UNSET:
         yield "unset"
     elif type(value) is int or (is_compact and is_word(value)):

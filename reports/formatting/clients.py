@@ -12,13 +12,13 @@ from .text import sanitize_text
 
 _CLIENT: Final = re.compile(r"c[0-9]{1,6}")
 _SAYS_IT: Final = re.compile(r"(?i)client|proc|session|thread|worker")
-"""Matches names that need no `client` before them."""
+"""Matches names that need no `client` prefix."""
 _PROCESS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\bprocess ([0-9]{1,18})\b')
-"""Matches quoted values too, so that they stay as they are."""
+"""Matches `process N`. It also consumes quoted strings, so that their content is not renamed."""
 
 
 def client_names(operations: Sequence[Operation], labels: Labels = NO_LABELS) -> Mapping[int, str]:
-    """The name of each process: `c4` if a run recorded the operations, else as in the file: `process 14`, `client a`.
+    """Map each process to a name: `c4` in a Splitbrain run, and `process 14` or `client a` in an imported history.
 
     A run with n clients records process p with the node c(p mod n). Other recorders use `node` for the server.
     """
@@ -28,14 +28,14 @@ def client_names(operations: Sequence[Operation], labels: Labels = NO_LABELS) ->
         and not labels.clients
         and all(_CLIENT.fullmatch(node) and process >= int(node[1:]) for process, node in pairs)
     ):
-        clients = gcd(*(process - int(node[1:]) for process, node in pairs))
-        if clients == 0 or all(int(node[1:]) < clients for _, node in pairs):
+        client_count = gcd(*(process - int(node[1:]) for process, node in pairs))
+        if client_count == 0 or all(int(node[1:]) < client_count for _, node in pairs):
             return dict(pairs)
     return {process: f"process {process}" for process, _ in pairs} | names_in_file(labels)
 
 
 def names_in_file(labels: Labels) -> dict[int, str]:
-    """The name of each process whose number is not in the file."""
+    """Return the original client name of each process that was numbered when the file was loaded."""
     return {process: _name(client) for process, client in labels.clients}
 
 
@@ -46,5 +46,5 @@ def _name(client: int | str) -> str:
 
 
 def renamed(text: str, names: Mapping[int, str]) -> str:
-    """The text with the name of the client in place of each `process N`."""
-    return _PROCESS.sub(lambda found: names.get(int(found[1]), found[0]) if found[1] else found[0], text)
+    """Replace each `process N` in the text with its client's name."""
+    return _PROCESS.sub(lambda match: names.get(int(match[1]), match[0]) if match[1] else match[0], text)

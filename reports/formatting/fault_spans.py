@@ -14,14 +14,14 @@ from .text import sanitize_text, truncate_text
 from .times import TimeFormat
 
 LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
-"""The end of the detail of a kill at which files lost changes (nemesis/effects.py:lost_changes)."""
+"""Matches the suffix of a kill's detail that lists the files that lost unsynced changes (see `lost_changes`)."""
 DAMAGE: Final = re.compile(r" \(damaged (.*)\)$")
-"""The end of the detail of the fault `corruption`."""
+"""Matches the suffix of a `corruption` fault's detail."""
 
 
 @dataclass(frozen=True)
 class Span:
-    """One fault from its start to its stop (nanoseconds); `stop` is None for one that was never undone."""
+    """A fault's active interval, in nanoseconds. `stop` is None if the fault never ended."""
 
     unit: int | None
     family: str
@@ -35,47 +35,47 @@ S = TypeVar("S", bound=Span)
 
 
 def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tuple[Span, ...]:
-    """Every fault that began, in the order of beginning: a `heal` ends whatever is still active, except a `crash`.
+    """Return a span for each fault, in start order. A `heal` ends all active faults except permanent failures.
 
     A heal is recorded only once the servers are ready again. The `effects` have the times at which it ended each fault.
     """
     stopped: dict[int | None, int] = {each.unit: each.stopped for each in effects if each.stopped is not None}
-    begun: list[NemesisEvent] = []
-    ended: dict[int, int] = {}
-    under_way: dict[int, NemesisEvent] = {}
+    starts: list[NemesisEvent] = []
+    end_times: dict[int, int] = {}
+    ongoing: dict[int, NemesisEvent] = {}
     for event in events:
         if event.what == "start":
-            under_way[len(begun)] = event
-            begun.append(event)
+            ongoing[len(starts)] = event
+            starts.append(event)
         elif event.what in ("stop", "heal"):
-            over = [position for position, start in under_way.items() if _ends(start, event)]
-            for position in over if event.what == "heal" else over[:1]:
-                start = under_way.pop(position)
+            ending = [position for position, start in ongoing.items() if _ends(start, event)]
+            for position in ending if event.what == "heal" else ending[:1]:
+                start = ongoing.pop(position)
                 stop = stopped.get(start.unit, event.time) if event.what == "heal" else event.time
-                ended[position] = stop if start.time <= stop <= event.time else event.time
+                end_times[position] = stop if start.time <= stop <= event.time else event.time
     return tuple(
-        Span(start.unit, start.fault or "fault", start.time, ended.get(position), start.targets, start.detail or "")
-        for position, start in enumerate(begun)
+        Span(start.unit, start.fault or "fault", start.time, end_times.get(position), start.targets, start.detail or "")
+        for position, start in enumerate(starts)
     )
 
 
 def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
-    """The faults that were active at some time between `first` and `last`, both included, and had targets."""
+    """Return the faults that had targets and were active at some time from `first` to `last`, inclusive."""
     hits = (fault for fault in faults if not fault.detail.startswith(NO_TARGET))
     return tuple(fault for fault in hits if fault.start <= last and (fault.stop is None or fault.stop >= first))
 
 
 def in_words(fault: Span, clock: TimeFormat) -> str:
-    """A fault with its targets and times, as in `partition {s1} / {s2, s3} (0.500–2.000 s)`."""
-    what = truncate_text(format_fault_detail(fault.detail) or ", ".join(fault.targets), 200)
+    """Format a fault with its targets and times, as in `partition {s1} / {s2, s3} (0.500–2.000 s)`."""
+    detail = truncate_text(format_fault_detail(fault.detail) or ", ".join(fault.targets), 200)
     return (
-        f"{' '.join(filter(None, (sanitize_text(fault_name(fault.family)), what)))} "
+        f"{' '.join(filter(None, (sanitize_text(fault_name(fault.family)), detail)))} "
         f"({clock.between(fault.start, fault.stop)})"
     )
 
 
 def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
-    """Several faults of one family, as in `4 kill faults on s1, s3 (0.500–6.000 s)`."""
+    """Summarize several faults of one type, as in `4 kill faults on s1, s3 (0.500–6.000 s)`."""
     stops = [each.stop for each in faults if each.stop is not None]
     times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
     family = faults[0].family

@@ -1,7 +1,7 @@
 """Derives the value of a key from an operation, for the operations of the bundled models.
 
-Used to check a sentence against the whole history before it is said. Everything here errs on one side: an operation
-that is not understood may have written anything, and has shown nothing.
+Anomaly messages are verified with these functions, so they are conservative: an unrecognized operation may have written
+any value, and has observed none.
 """
 
 from collections.abc import Iterable
@@ -16,20 +16,20 @@ READS: Final = frozenset({"read", "get"})
 
 
 class Shown(Struct, frozen=True):
-    """The value that an operation proves its key to have had at some moment between its call and its return."""
+    """A value that an operation read or wrote. The wrapper distinguishes a null value from no value."""
 
     value: Value
 
 
 def refused(operation: Operation) -> bool:
-    """Whether the system said that the operation did not take effect: a `fail`, or a compare-and-set that missed."""
+    """Return whether the system reported that the operation had no effect: a `fail`, or a compare-and-set mismatch."""
     if operation.outcome == "fail":
         return True
     return operation.f == "cas" and operation.outcome == "ok" and operation.output is not True
 
 
 def installs(operation: Operation, value: Value) -> bool:
-    """Whether the operation, if it takes effect, may leave its key with `value`."""
+    """Return whether the operation, if it takes effect, may set its key to `value`."""
     if operation.f in READS:
         return False
     if operation.f in WRITERS:
@@ -42,7 +42,7 @@ def installs(operation: Operation, value: Value) -> bool:
 
 
 def _next_version(operation: Operation) -> Value:
-    """The value that a put leaves if its input is a value and the version to replace; else its input."""
+    """Return `(value, version + 1)` for a versioned put, and the input for any other write."""
     match operation.input:
         case (value, int(version)) if operation.f == "put":
             return (value, version + 1)
@@ -50,7 +50,7 @@ def _next_version(operation: Operation) -> Value:
 
 
 def given(operation: Operation) -> Shown | None:
-    """The value that the operation was to write whole; None of others."""
+    """Return the value that a write, put or compare-and-set tried to store. Return None for other operations."""
     if operation.f in WRITERS:
         return Shown(operation.input)
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
@@ -59,7 +59,7 @@ def given(operation: Operation) -> Shown | None:
 
 
 def observed_value(operation: Operation) -> Shown | None:
-    """What the operation observed; None if nothing is certain."""
+    """Return the value that the operation observed, or None if it proves no value."""
     if operation.outcome != "ok":
         return None
     if operation.f in READS:
@@ -74,7 +74,7 @@ def observed_value(operation: Operation) -> Shown | None:
 
 
 def left(operation: Operation) -> Shown | None:
-    """The value that an acknowledged operation gave to its key; None if there is none, or it is not known."""
+    """Return the value that an acknowledged operation stored, or None if it stored none or the value is unknown."""
     if operation.outcome != "ok" or refused(operation):
         return None
     if operation.f in WRITERS:
@@ -87,7 +87,7 @@ def left(operation: Operation) -> Shown | None:
 
 
 def can_be_composed(value: str, operations: Iterable[Operation], once: str | None = None) -> bool:
-    """Whether some puts and appends among `operations` could spell `value`.
+    """Return whether some puts and appends among `operations` could produce `value`.
 
     Each may be used any number of times, and in any order, except that `once` is appended at most once.
     """
@@ -100,7 +100,7 @@ def can_be_composed(value: str, operations: Iterable[Operation], once: str | Non
         elif operation.f not in READS:
             return True
     lengths = sorted({len(piece) for piece in pieces} - {0})
-    # How far it can be spelled without `once`, and with it.
+    # The prefixes that can be produced, as (length, whether `once` was used).
     reached = {(len(put), False) for put in puts if value.startswith(put)}
     for position in range(len(value)):
         for used in (False, True):

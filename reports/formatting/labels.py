@@ -1,6 +1,6 @@
 """Display names for verdicts, failure groups, campaign statuses and fault types.
 
-JSON and stored runs keep their released identifiers. Output for people translates them here. An identifier that is
+JSON and stored runs keep their released identifiers, which human-readable output translates here. An identifier that is
 not in a table is displayed unchanged.
 """
 
@@ -24,28 +24,28 @@ FAULT_TYPES: Final[Mapping[str, str]] = {
 
 
 def verdict_name(grade: str) -> str:
-    """`inconclusive` for the grade `vacuous`."""
+    """Return a verdict's display name, such as `inconclusive` for `vacuous`."""
     return VERDICTS.get(grade, grade)
 
 
 def verdict_label(grade: str) -> str:
-    """The first word of a verdict line, such as `VALID` or `INCONCLUSIVE`."""
+    """Return the first word of a verdict line, such as `VALID` or `INCONCLUSIVE`."""
     return verdict_name(grade).upper()
 
 
 def group_name(name: str) -> str:
-    """The name of a failure group. The stored name of inconclusive runs starts with their grade."""
+    """Return a failure group's display name. For inconclusive runs, the stored name starts with the verdict."""
     grade, colon, reason = name.partition(": ")
     return anomaly_name(verdict_name(grade) + colon + reason)
 
 
 def status_name(status: str) -> str:
-    """The status of a failure group in a campaign."""
+    """Return the display name of a failure group's status in a campaign."""
     return STATUSES.get(status, status)
 
 
 def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
-    """The parameters of a run. They store the mode as `world`, and the mode `real` as `local`.
+    """Yield a run's parameters for display. The mode is stored as `world`, and the mode `real` as `local`.
 
     A parameter with several values, such as a database's limits, stores its name only with the first.
     """
@@ -61,5 +61,5 @@ def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
 
 
 def fault_name(family: str) -> str:
-    """For descriptions of a run. Commands and `--faults` need the identifier."""
+    """Return a fault type's display name. Commands and `--faults` need the identifier instead."""
     return FAULT_TYPES.get(family, family)

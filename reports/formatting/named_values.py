@@ -1,4 +1,4 @@
-"""Finds the operations and log lines whose values a text names, as "order 3 is not paid" names the input 3."""
+"""Finds the operations whose values a text mentions. For example, "order 3 is not paid" mentions the input 3."""
 
 import re
 from collections import defaultdict
@@ -8,36 +8,38 @@ from typing import Final
 from splitbrain.histories.operation import Operation, Value
 
 RARE: Final = 3
-"""A value identifies operations only if no more than so many have it."""
+"""A value that occurs in more operations than this does not identify them."""
 
 _WORD: Final = re.compile(r"\w+(?:[-.:]\w+)*")
 _LONG_NUMBER: Final = re.compile(r"(?<!\d)(?<!\d\.)\d{6,}")
-"""Such a number is a value wherever it stands, as in `[700012]` and `user700012`, except after a decimal point."""
+"""Six or more digits count as a value anywhere, as in `[700012]` and `user700012`, except after a decimal point."""
 _NO_VALUES: Final = re.compile(
-    r"\([^()]*:\d+\)$"  # the place of an assertion
+    r"\([^()]*:\d+\)$"  # an assertion's source location
     r"|\b(?:code|status|line|error|attempt):? \d+|\(\d+\)"
     r"|\b\d+ of \d+|\b\d+ ?(?:ms|s|seconds)\b"
     r"|\b\d\d? [A-Z][a-z]{2} \d{4}\b|\b\d{4}-\d\d-\d\d\b|\[\d+\]",
     re.IGNORECASE,
 )
-"""Counts, codes, times and process ids, which are often as small as the numbers of operations."""
+"""Matches counts, codes, times and process ids, which could be mistaken for the small values of operations."""
 
 
 def named_by(text: str, operations: Sequence[Operation]) -> dict[str, list[Operation]]:
-    """The values that the text names, in its order. Each has the few operations whose key, input or output it is."""
-    having: defaultdict[str, dict[int, Operation]] = defaultdict(dict)
+    """Map each rare value in the text, in order, to the operations that have it as their key, input or output."""
+    by_value: defaultdict[str, dict[int, Operation]] = defaultdict(dict)
     for each in operations:
         for value in atoms((each.key, each.input)):
-            having[value][each.index] = each
-    asked = set(having)
+            by_value[value][each.index] = each
+    request_values = set(by_value)
     for each in operations:
-        if isinstance(each.output, int | str) and str(each.output) not in asked:  # such as the id of a new order
-            having[str(each.output)][each.index] = each
-    return {word: [*having[word].values()] for word in words_of(text) if 0 < len(having.get(word, ())) <= RARE}
+        if (
+            isinstance(each.output, int | str) and str(each.output) not in request_values
+        ):  # such as the id of a new order
+            by_value[str(each.output)][each.index] = each
+    return {word: [*by_value[word].values()] for word in words_of(text) if 0 < len(by_value.get(word, ())) <= RARE}
 
 
 def words_of(text: str) -> Iterator[str]:
-    """The words that may be values. `mail-7` is one, and so is its `7`. The parts of `0.7` and `10:07` are none."""
+    """Yield the words that may be values. `mail-7` also yields `7`, but `0.7` and `10:07` are not split."""
     for word in _WORD.findall(_NO_VALUES.sub(" ", text)):
         yield word
         if numbered := re.fullmatch(r"[^\W\d]+[-_:](\d+)", word):
@@ -46,7 +48,7 @@ def words_of(text: str) -> Iterator[str]:
 
 
 def atoms(value: Value) -> Iterator[str]:
-    """The numbers and texts in a value, as texts."""
+    """Yield the integers and strings in a nested value, as strings."""
     if isinstance(value, tuple):
         for part in value:
             yield from atoms(part)

@@ -5,19 +5,19 @@ from collections.abc import Iterable
 from typing import Final
 
 LOOKED_AT: Final = 1000
-"""How many characters of a sentence are looked at: it may quote a large value."""
+"""The maximum number of input characters to process, because a message may quote a large value."""
 LONGEST: Final = 160
-"""How many of them are kept, once what differs from run to run is left out."""
+"""The maximum length of a normalized message."""
 
 _INSIDE: Final = re.compile(r"\([^()]*\)")
 _WHEN: Final = re.compile(r" at (?:\d+ ns|\d+\.\d{3} s(?=: ))\b")
 _PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
-"""Values, and whatever has a digit in it: numbers, times, names of nodes."""
+"""Matches literals and words that contain a digit, such as numbers, times and node names."""
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
 
 
 def normalize_message(sentence: str, names: Iterable[str] = ()) -> str:
-    """The sentence without what differs from run to run: numbers, values, these names, what stands in brackets."""
+    """Remove the parts that vary between runs: numbers, literals, the given `names` and text in parentheses."""
     sentence = sentence[:LOOKED_AT]
     while (shorter := _INSIDE.sub("", sentence)) != sentence:
         sentence = shorter

@@ -15,19 +15,19 @@ _INDIRECT: Final = frozenset({"increment", "multi_put", "swap", "transfer", "txn
 
 
 def written(operation: Operation) -> Value:
-    """The value that the operation writes or adds; None if there is no single one."""
+    """Return the value that the operation writes or adds, or None if there is no single such value."""
     if operation.f in QUERIES or operation.f in _INDIRECT:
         return None
     return operation.input[-1] if operation.f == "cas" and isinstance(operation.input, tuple) else operation.input
 
 
 def denied(operation: Operation) -> bool:
-    """Whether the system said that the operation did not take effect, also because its condition did not hold."""
+    """Return whether the system reported that the operation had no effect, including any failed condition."""
     return refused(operation) or (isinstance(operation.input, tuple) and operation.output is False)
 
 
 def mentions(result: Value, value: Value) -> bool:
-    """Whether the result is the value or contains it. None is in every result."""
+    """Return whether the result equals or contains the value. A value of None matches every result."""
     if value is None or (type(result) is type(value) and result == value):
         return True
     if isinstance(result, str):
@@ -36,8 +36,11 @@ def mentions(result: Value, value: Value) -> bool:
 
 
 def occurrences(text: str, piece: str) -> int:
-    """How often a piece is in a text; `1 ` is not in `11 `."""
+    """Count the occurrences of `piece` that do not start inside a word: `1 ` does not occur in `11 `.
+
+    A piece of fewer than two characters must equal the whole text.
+    """
     if len(piece) < 2 or piece not in text:
         return int(text == piece)
-    begins = r"(?<![0-9A-Za-z])" if piece[0].isalnum() else ""
-    return len(re.findall(begins + re.escape(piece), text))
+    word_boundary = r"(?<![0-9A-Za-z])" if piece[0].isalnum() else ""
+    return len(re.findall(word_boundary + re.escape(piece), text))

@@ -1,4 +1,4 @@
-"""Moments in words: seconds since a run began, or the times that the file of a history has."""
+"""Formats times as seconds since the start of a run, or as the timestamps of an imported history."""
 
 from collections.abc import Set
 from decimal import Decimal
@@ -12,10 +12,10 @@ from splitbrain.histories.labels import NO_LABELS, Labels
 from splitbrain.support.units import SECOND
 
 SHORTEST: Final = 2_000
-"""If operations follow each other in fewer nanoseconds on average, their times are just numbers that give an order."""
+"""If operations are fewer nanoseconds apart on average, their timestamps are treated as sequence numbers."""
 
 LONGEST: Final = SECOND * SECOND
-"""Larger times count from 1970, and not from the start of a test."""
+"""Larger timestamps count from the Unix epoch, not from the start of a test."""
 
 _DAY: Final = 86_400 * SECOND
 _WORDS: Final = {"numbers": "time", "positions": "event"}
@@ -30,7 +30,7 @@ _LEGENDS: Final = {
 
 
 class TimeFormat(Struct, frozen=True):
-    """Shows times (nanoseconds) in seconds since `origin` with so many `digits`, or as the `labels` of a file say."""
+    """Formats nanoseconds as seconds since `origin` with `digits` decimals, or in the style given by `labels`."""
 
     origin: int = 0
     digits: int = 3
@@ -43,26 +43,26 @@ class TimeFormat(Struct, frozen=True):
 
     @property
     def is_in_seconds(self) -> bool:
-        """Whether moments are shown in seconds since the origin."""
+        """Whether times are shown in seconds since the origin."""
         return self.labels.times in ("clock", "nanoseconds")
 
     def apart(self, times: Set[int]) -> "TimeFormat":
-        """The same format in milliseconds, or with more digits if some of these moments would then look the same."""
+        """Return this format with the fewest decimals (3, 6 or 9) that distinguish all the `times`."""
         enough = (digits for digits in (3, 6) if len({*map(replace(self, digits=digits).at, times)}) == len(times))
         return replace(self, digits=next(enough, 9))
 
     def at(self, time: int) -> str:
-        """The moment, as in `1.204 s`, `12:30:01.204`, `time 1204` or `event 17`; "" if the file has none."""
+        """Format a time as `1.204 s`, `12:30:01.204`, `time 1204` or `event 17`. Return "" if the file has no times."""
         if self.labels.times in _WORDS:
             return f"{_WORDS[self.labels.times]} {self._number(time)}"
         return self._number(time) + " s" * self.is_in_seconds
 
     def when(self, time: int | None) -> str:
-        """The moment as the end of a clause, as in ` at 1.204 s`; "" if it is not known."""
+        """Return a suffix such as ` at 1.204 s`, or "" if the time is unknown."""
         return "" if time is None or self.labels.times == "none" else f" at {self.at(time)}"
 
     def between(self, start: int | None, stop: int | None) -> str:
-        """The interval, as in `0.500–2.000 s` or `events 3–4`; an open end says so."""
+        """Format an interval, as in `0.500–2.000 s`, `events 3–4` or `from 0.500 s on`."""
         if start is None:
             return "never began"
         if self.labels.times == "none":
@@ -88,7 +88,7 @@ class TimeFormat(Struct, frozen=True):
 
 
 def format_of(history: History, origin: int | None = None) -> TimeFormat:
-    """The format for the times of a history. Those of a run count from `origin`, or else from its first event."""
+    """Return a history's time format. A run's times count from `origin`, which defaults to the history's start."""
     labels = history.labels
     origin = history.began if origin is None else origin
     if labels.times == "nanoseconds" and (history.span[0] >= LONGEST or not has_durations(history)):
@@ -99,6 +99,6 @@ def format_of(history: History, origin: int | None = None) -> TimeFormat:
 
 
 def has_durations(history: History) -> bool:
-    """Whether the times of a history are measured, so that latencies and rates mean something."""
+    """Return whether the history has measured times, so that latencies and rates are meaningful."""
     first, last = history.span
     return history.labels.times == "clock" or last - first >= SHORTEST * len(history)

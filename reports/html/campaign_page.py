@@ -111,5 +111,5 @@ class Overview:
 
 
 def render_overview(overview: Overview) -> str:
-    """The page as a single HTML file that needs no network."""
+    """Render the page as a self-contained HTML file."""
     return render_template("campaign.html", page=overview)

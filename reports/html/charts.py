@@ -1,7 +1,7 @@
-"""Lays out the plots of a page: the latency and the rate of each kind of operation, below the faults and leaders.
+"""Lays out the latency and throughput plots of each operation type, below lanes for faults and leaders.
 
-`templates/charts.html` draws them. An x counts from 0 to `SPAN` along the timeline's axis, and a y is in pixels from
-the top of a plot. Points that overlap are merged and none is dropped, so the size of a page has a limit.
+`templates/charts.html` draws them. x runs from 0 to `SPAN` along the timeline's axis, and y is in pixels from the top
+of a plot. Overlapping points are merged, which bounds the page size without dropping any.
 """
 
 from collections import defaultdict
@@ -23,25 +23,25 @@ from .timeline import LEFT, RIGHT, WIDTH, Axis
 
 SPAN: Final = WIDTH - LEFT - RIGHT
 LATENCY_HEIGHT, RATE_HEIGHT, EXTRA_ROW = 180, 50, 18
-"""Pixels: of the two plots, and of a row for the latencies that a logarithmic scale does not have."""
+"""Heights in pixels. An extra row holds zero or infinite latencies, which a logarithmic scale cannot show."""
 
 MOST_KINDS: Final = 5
-"""If there are more kinds of operations, the rarest share the last plot."""
+"""The maximum number of operation types. If there are more, the rarest share the last plot."""
 MOST_EXACT: Final = 5000
-"""In a plot of more operations, points move sideways by up to one pixel, so that more of them merge."""
+"""Above this number of operations, points move sideways by up to one pixel, so that more of them merge."""
 MOST_SPARSE: Final = 250
-"""In a plot of more operations, points are smaller, and the quantiles are drawn over them and not under them."""
+"""Above this number of operations, points are smaller, and the quantile lines are drawn on top of them."""
 MOST_BARS, MOST_ROWS = 100, 4
-"""If a lane has more bars, or more that overlap, they are merged and have no text."""
+"""If a lane needs more bars or rows than this, its bars are merged and lose their labels."""
 MOST_LANES: Final = 16
-"""If there are more families of faults, or more leaders, the last ones share a lane."""
+"""The maximum number of fault lanes, and of leader lanes. The excess is merged into the last lane."""
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class Bar:
-    """A fault, or a term of a leader. `label` stands on the bar, and `title` appears under the pointer."""
+    """A fault or a leader's term. `label` is drawn on the bar, and `title` is its tooltip."""
 
     start: int
     stop: int
@@ -51,7 +51,7 @@ class Bar:
 
 @dataclass(frozen=True)
 class Lane:
-    """A family of faults, or a server that leads. Bars that overlap stand in different `rows`."""
+    """The bars of one fault type or one leader. Overlapping bars go in different `rows`."""
 
     name: str
     css_class: str
@@ -60,7 +60,7 @@ class Lane:
 
 @dataclass(frozen=True)
 class Plot:
-    """`scale` has the label at each y. `paths` has SVG paths by their CSS classes. `ring` is the wrong answer."""
+    """`scale` maps y to its label, `paths` maps CSS classes to SVG paths, and `ring` is the culprit's position."""
 
     height: int
     scale: Mapping[int, str]
@@ -80,10 +80,14 @@ class Kind:
 
 @dataclass(frozen=True)
 class Charts:
-    """`ticks` has the time at each x. `shades` are the bars of each family of faults, without overlaps.
+    """The plots of a run.
 
-    `violation` is the x of the violation and the words for it. `interval` is the time over which quantiles and rates
-    are computed. `unit` is the time for a 1 in the file, if that may be a guess. Both are in nanoseconds.
+    Attributes:
+        ticks: The time label at each x.
+        shades: The merged bars of each fault lane.
+        violation: The violation's x and label.
+        interval: The bucket width for quantiles and rates, in nanoseconds.
+        unit: The nanoseconds per timestamp unit of the file, if that unit may be a guess.
     """
 
     ticks: Mapping[int, str]
@@ -96,7 +100,7 @@ class Charts:
 
 
 def charts(run: CheckedRun, axis: Axis) -> Charts:
-    """The plots of a run, on the axis of its timeline."""
+    """Lay out the plots of a run on its timeline's axis."""
     operations = run.history.operations
     intervals = Intervals.for_operations(axis.first, axis.last, len(operations))
     scale = LatencyScale.of(operations)
@@ -105,17 +109,17 @@ def charts(run: CheckedRun, axis: Axis) -> Charts:
         by_f[operation.f].append(operation)
     commonest_first = dict(sorted(by_f.items(), key=lambda kind: (-len(kind[1]), kind[0])))
     kinds = [
-        Kind(name, len(some), _latency_plot(some, axis, intervals, scale, run.culprit), _rate_plot(some, intervals))
-        for name, some in _at_most(MOST_KINDS, commonest_first).items()
+        Kind(name, len(group), _latency_plot(group, axis, intervals, scale, run.culprit), _rate_plot(group, intervals))
+        for name, group in _at_most(MOST_KINDS, commonest_first).items()
     ]
     faults = _lanes("fault", _fault_bars(run, axis))
-    moment = run.violated_at
+    violated_at = run.violated_at
     return Charts(
         ticks={_x(axis, time): axis.clock.at(time) for time in axis.ticks()},
         lanes=[*faults, *_lanes("leads", _leader_bars(run, axis))],
         shades=[_merged(chain(*lane.rows)) for lane in faults],
         kinds=kinds,
-        violation=None if moment is None else (_x(axis, moment), f"violation{axis.clock.when(moment)}"),
+        violation=None if violated_at is None else (_x(axis, violated_at), f"violation{axis.clock.when(violated_at)}"),
         interval=intervals.width,
         unit=axis.labels.unit if axis.labels.times == "numbers" else None,
     )
@@ -135,10 +139,10 @@ class LatencyScale:
 
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> "LatencyScale":
-        took = [_latency(each) for each in operations]
-        positive = [each for each in took if each] or [1_000_000]
+        latencies = [_latency(each) for each in operations]
+        positive = [each for each in latencies if each] or [1_000_000]
         low = floor(log10(min(positive)))
-        return cls(low, max(low + 1, ceil(log10(max(positive)))), None in took, 0 in took)
+        return cls(low, max(low + 1, ceil(log10(max(positive)))), None in latencies, 0 in latencies)
 
     @property
     def height(self) -> int:
@@ -193,18 +197,18 @@ def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
     top = next(number for number in round_numbers if number >= highest)
 
     def y(rate: float) -> int:
-        """A rate above 0 stays above the line of 0."""
+        """Round up, so that a positive rate stays above the zero line."""
         return RATE_HEIGHT - ceil(RATE_HEIGHT * rate / top)
 
     paths = {"rate ok": _steps(per_second.pop("ok", [0.0]), y)}
-    for outcome, values in per_second.items():  # Lines of failures at 0 would hide that nothing succeeds.
+    for outcome, values in per_second.items():  # Omit failure rates of 0, which would cover a success rate of 0.
         paths[f"rate {outcome}"] = _steps([rate or None for rate in values], y)
     label = f"{top / 1000:,.0f}k/s" if top >= 1000 else f"{top:g}/s"
     return Plot(RATE_HEIGHT, {0: label, RATE_HEIGHT: "0/s"}, paths)
 
 
 def _dots(points: Iterable[tuple[int, int]]) -> str:
-    """A path of strokes, whose caps are the dots. Dots that overlap in a column become one stroke.
+    """Return an SVG path of strokes whose caps form the dots. Dots that overlap vertically become one stroke.
 
     The points (7, 10), (7, 12) and (7, 40) give `M7 10v2m0 28v0`.
     """
@@ -224,7 +228,7 @@ def _dots(points: Iterable[tuple[int, int]]) -> str:
 
 
 def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
-    """A path that is level over each interval, with gaps where a value is None."""
+    """Return the SVG path of a step function, with gaps where a value is None."""
     path = []
     for number, value in enumerate(values):
         if value is not None:
@@ -241,7 +245,7 @@ def _fault_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
 
 
 def _leader_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
-    """Each server has its own lane, so that two leaders at one time can be seen."""
+    """Yield each term as `(lane, bar)`. One lane per server makes simultaneous leaders visible."""
     for term in run.servers.roles if run.servers else ():
         if term.role in PRIMARY_ROLES:
             title = f"{term.server} is {term.role} ({axis.clock.between(term.start, term.end)})"
@@ -252,11 +256,11 @@ def _lanes(css_class: str, bars: Iterable[tuple[str, Bar]]) -> list[Lane]:
     by_name: defaultdict[str, list[Bar]] = defaultdict(list)
     for name, bar in sorted(bars, key=lambda named: named[0]):
         by_name[name].append(bar)
-    return [Lane(name, css_class, _rows(some)) for name, some in _at_most(MOST_LANES, by_name).items()]
+    return [Lane(name, css_class, _rows(group)) for name, group in _at_most(MOST_LANES, by_name).items()]
 
 
 def _rows(bars: Sequence[Bar]) -> list[list[Bar]]:
-    """Puts each bar into the first row that is free at its start."""
+    """Put each bar into the first row that is free at its start."""
     if len(bars) > MOST_BARS:
         return [_merged(bars)]
     rows: list[list[Bar]] = []
@@ -278,14 +282,14 @@ def _merged(bars: Iterable[Bar]) -> list[Bar]:
     return merged
 
 
-def _at_most(most: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
-    """The groups, with the last ones joined if there are too many."""
-    if len(groups) <= most:
+def _at_most(limit: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
+    """Return up to `limit` groups, merging the last ones if there are too many."""
+    if len(groups) <= limit:
         return groups
     names = list(groups)
-    kept, joined = names[: most - 1], names[most - 1 :]
+    separate, joined = names[: limit - 1], names[limit - 1 :]
     rest = [each for name in joined for each in groups[name]]
-    return {name: groups[name] for name in kept} | {f"{len(joined):,} others": rest}
+    return {name: groups[name] for name in separate} | {f"{len(joined):,} others": rest}
 
 
 def _latency(operation: Operation) -> int | None:

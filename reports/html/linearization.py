@@ -1,4 +1,7 @@
-"""The part of a report that shows how far the operations of a key can be ordered, and the model's states on the way."""
+"""Builds the report section that shows a key's linearization and the model's state at each step.
+
+For an invalid key, it shows the longest partial linearization, and why the next operation does not fit.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -32,16 +35,16 @@ from ..model.checked_run import CheckedRun
 from .order_layout import Bar, Layout, layout
 
 KEYS, STATES = 3, 8
-"""Maximum number of keys whose order is drawn, and of states that are listed for a wrong answer."""
+"""The maximum number of keys to draw, and of states to list for a violation."""
 SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
-"""The processor time for finding the orders of one page."""
+"""The CPU time budget for finding the linearizations of one page."""
 LONG: Final = 160
-"""Longer states and answers are shortened."""
+"""Longer states and responses are shortened."""
 
 
 @dataclass(frozen=True)
 class StateRow:
-    """A state that the wrong answer could have met, where it comes from, and why the answer does not fit."""
+    """A state that the culprit could have observed, the state's origin, and why the response does not fit it."""
 
     state: str
     origin: str
@@ -50,7 +53,7 @@ class StateRow:
 
 @dataclass(frozen=True)
 class Drawing:
-    """The order of one key. `wrong` and `unplaced` name the operations of its dead end, if it has one."""
+    """The linearization of one key. `wrong` and `unplaced` describe the operations at its dead end, if any."""
 
     key: str | None
     order: Order
@@ -62,7 +65,7 @@ class Drawing:
 
 @dataclass(frozen=True)
 class Linearization:
-    """The drawings of some of the `keys` that have the verdict. If there are none, `excuse` says why."""
+    """Drawings for some of the keys with this verdict, which `keys` counts. `excuse` explains a lack of drawings."""
 
     is_valid: bool
     drawings: Sequence[Drawing] = ()
@@ -73,9 +76,9 @@ class Linearization:
 def linearization_of(
     run: CheckedRun, checkers: Sequence[Checker], adapted: History | None = None
 ) -> Linearization | None:
-    """The orders for the verdict on linearizability, an invalid one first; None if the run has no such verdict.
+    """Draw the run's linearizability verdict, preferring an invalid one. Return None if there is no such verdict.
 
-    `adapted` is the history in the words of the model, if the checkers were given another one than the run has.
+    `adapted` is the history that the checkers received, if the run's history was translated for the model.
     """
     models = {model.name: model for model in map(model_in, checkers) if model is not None}
     for verdict in sorted(run.verdicts, key=bool):
@@ -83,43 +86,43 @@ def linearization_of(
         if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
             try:
                 return _linearization(run, adapted or run.history, model, verdict)
-            except Exception as error:  # A user's model meets states here that the checker has never given it.
+            except Exception as error:  # A user's model may get states here that it never got from the checker.
                 return Linearization(bool(verdict), excuse=f"The model raised {error!r}")
     return None
 
 
 def _linearization(run: CheckedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
-    clock = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
+    deadline = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
     if history.coarse and verdict:
-        history, _ = settled(model, history, clock.left())
+        history, _ = settled(model, history, deadline.left())
     objects: defaultdict[Value, list[Operation]] = defaultdict(list)
     for each in history.operations:
         if each.f in model.functions:
             objects[model.partition(each)].append(each)
     keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
     culprits = {each.culprit: each.stuck.partial if each.stuck else () for each in verdict.evidence}
-    words, drawings = _Words(run, history, model), []
+    formatter, drawings = _Words(run, history, model), []
     for key in keys[:KEYS]:
         operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
         suspect = next((each for each in operations if each.index in culprits), None)
         partial = culprits[suspect.index] if suspect and not history.coarse else ()
-        order = longest_order(model, operations, clock, suspect, before, partial)
+        order = longest_order(model, operations, deadline, suspect, before, partial)
         if order is not None and (order.operations if verdict else order.dead_end):
-            drawings.append(words.drawing(key, order, operations))
+            drawings.append(formatter.drawing(key, order, operations))
     return Linearization(bool(verdict), drawings, len(keys))
 
 
 def _invalid_keys(run: CheckedRun, verdict: Verdict) -> list[Value]:
-    """The key of the page's title comes first, and those without evidence last."""
-    told = run.violation and run.violation.operation
-    proven = [each.key for each in sorted(verdict.evidence, key=lambda each: each.culprit != told)]
+    """Return the invalid keys. The key in the page title is first, and keys without a counterexample are last."""
+    reported_culprit = run.violation and run.violation.operation
+    proven = [each.key for each in sorted(verdict.evidence, key=lambda each: each.culprit != reported_culprit)]
     rows = verdict.details["by_key"]
     assert isinstance(rows, list)
     return list(dict.fromkeys((*proven, *(row["key"] for row in rows if row["validity"] == Validity.INVALID))))
 
 
 class _Words:
-    """Puts the operations and states of a run into words."""
+    """Formats the operations and states of a run for a drawing."""
 
     def __init__(self, run: CheckedRun, history: History, model: Model) -> None:
         self._model = model
@@ -129,12 +132,12 @@ class _Words:
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
 
     def drawing(self, key: Value, order: Order, operations: Sequence[Operation]) -> Drawing:
-        end, named = order.dead_end, None if key is None else format_key(key)
-        drawn = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
-        if end is None:
-            return Drawing(named, order, drawn)
-        states = [self._row(each, end.operation) for each in end.refusals[:STATES]]
-        return Drawing(named, order, drawn, self._by(end.operation), self._by(end.unplaced), states)
+        dead_end, key_text = order.dead_end, None if key is None else format_key(key)
+        geometry = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
+        if dead_end is None:
+            return Drawing(key_text, order, geometry)
+        states = [self._row(each, dead_end.operation) for each in dead_end.refusals[:STATES]]
+        return Drawing(key_text, order, geometry, self._by(dead_end.operation), self._by(dead_end.unplaced), states)
 
     def _placed(self, order: Order) -> Iterator[Bar]:
         first = len(order.operations) - len(order.points) + 1
@@ -145,7 +148,7 @@ class _Words:
             yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")
 
     def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
-        """The wrong answer, and the other operations of that time that the order lacks."""
+        """Yield bars for the culprit, and for other operations in the visible period that are not linearized."""
         end, placed = order.dead_end, {each.index for each in order.operations}
         first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
         last = return_of(end.operation) if end else inf
@@ -158,41 +161,41 @@ class _Words:
             yield self._bar(each, "unplaced", {"Not linearized": _WHY_UNPLACED[each.outcome]})
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
-        known = {
+        details = {
             "When": self._clock.between(operation.invoked, operation.completed),
             "Server": self._servers.get(operation.index, ""),
         }
-        facts = {**facts, **{label: text for label, text in known.items() if text}}
+        facts = {**facts, **{label: text for label, text in details.items() if text}}
         label = _label(operation, 26, has_result=self._has_result(operation))
         return Bar(
             operation, self._names[operation.process], role, label, elided(state, 20), self._by(operation), facts
         )
 
-    def _row(self, refusal: Refusal, wrong: Operation) -> StateRow:
+    def _row(self, refusal: Refusal, culprit: Operation) -> StateRow:
         if (writer := refusal.left_by) is not None:
             origin = f"{self._names[writer.process]}'s {request(writer)}"
             origin += f" ({when})" if (when := self._clock.between(writer.invoked, writer.completed)) else ""
             origin += "" if writer.outcome == "ok" else ", which got no response"
         else:
             origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
-        return StateRow(sanitize_text(self._states([refusal.state]), LONG), origin, self._reason(refusal, wrong))
+        return StateRow(sanitize_text(self._states([refusal.state]), LONG), origin, self._reason(refusal, culprit))
 
-    def _reason(self, refusal: Refusal, wrong: Operation) -> str:
+    def _reason(self, refusal: Refusal, culprit: Operation) -> str:
         if refusal.displaces is not None:
             return f"the response fits, but then {self._by(refusal.displaces)} cannot be linearized"
-        outputs = expected_outputs(self._model, refusal.state, wrong)
+        outputs = expected_outputs(self._model, refusal.state, culprit)
         if not outputs:
-            return f"in this state, the model does not allow {self._by(wrong)}"
-        if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
+            return f"in this state, the model does not allow {self._by(culprit)}"
+        if len(outputs) == 1 and (elements := _other_elements(outputs[0], culprit.output)):
             return f"the response {elements}"
-        allowed = renamed(expected_text(self._model, refusal.state, wrong), self._names)
+        allowed = renamed(expected_text(self._model, refusal.state, culprit), self._names)
         if not allowed:
             return (
                 "the model does not allow the response "
-                f"{format_response(wrong, LONG, has_result=self._has_result(wrong))} here"
+                f"{format_response(culprit, LONG, has_result=self._has_result(culprit))} here"
             )
-        allowed, answered = _apart(allowed, value_text(wrong.output))
-        return f"expected {allowed}, got {answered}"
+        allowed, actual = _apart(allowed, value_text(culprit.output))
+        return f"expected {allowed}, got {actual}"
 
     def _by(self, operation: Operation) -> str:
         label = _label(operation, LONG, has_result=self._has_result(operation))
@@ -211,30 +214,30 @@ _WHY_UNPLACED: Final = {
 
 
 def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
-    """`write 7`, `read → 4`, `cas 3 to 4 → no answer`."""
-    asked, answered = request(operation, 10_000), format_response(operation, 10_000, has_result=has_result)
+    """Return a label such as `write 7`, `read → 4` or `cas 3 to 4 → no response`."""
+    request_text, response = request(operation, 10_000), format_response(operation, 10_000, has_result=has_result)
     if operation.f == "cas":
-        asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
-    return truncate_text(asked, limit) + ("" if answered == OK else f" → {elided(answered, limit)}")
+        request_text = request_text.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
+    return truncate_text(request_text, limit) + ("" if response == OK else f" → {elided(response, limit)}")
 
 
-def _other_elements(allowed: object, answered: Value) -> str:
-    """How the answer differs from a set, as in `lacks {3}`; "" if that is not the trouble."""
-    if not (isinstance(allowed, frozenset) and isinstance(answered, tuple)):
+def _other_elements(allowed: object, actual: Value) -> str:
+    """Describe how a response differs from the allowed set, as in `lacks {3}`. Return "" if that does not apply."""
+    if not (isinstance(allowed, frozenset) and isinstance(actual, tuple)):
         return ""
-    if not values.SIMPLE.issuperset(map(type, (*allowed, *answered))):
-        return ""  # A model may keep other elements in a form of its own.
-    differences = {"lacks": allowed.difference(answered), "unexpectedly contains": frozenset(answered) - allowed}
+    if not values.SIMPLE.issuperset(map(type, (*allowed, *actual))):
+        return ""  # A model may represent complex elements differently.
+    differences = {"lacks": allowed.difference(actual), "unexpectedly contains": frozenset(actual) - allowed}
     return " and ".join(
-        f"{verb} {truncate_text(value_text(those), LONG // 2)}" for verb, those in differences.items() if those
+        f"{verb} {truncate_text(value_text(elements), LONG // 2)}" for verb, elements in differences.items() if elements
     )
 
 
 def _apart(one: str, other: str) -> tuple[str, str]:
-    """Two texts. Of long ones, the parts around their first difference."""
+    """Return both texts. If either is long, shorten both to the part around their first difference."""
     if max(len(one), len(other)) <= LONG:
         return one, other
-    differences = (place for place, (a, b) in enumerate(zip_longest(one, other)) if a != b)
+    differences = (index for index, (a, b) in enumerate(zip_longest(one, other)) if a != b)
     skipped = max(0, next(differences, 0) - LONG // 4)
     lead = "…" if skipped else ""
     return truncate_text(lead + one[skipped:], LONG // 2), truncate_text(lead + other[skipped:], LONG // 2)

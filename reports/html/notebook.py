@@ -1,7 +1,7 @@
-"""Shows histories, verdicts and runs in a notebook: a few words, and a picture without scripts.
+"""Renders histories, verdicts and runs for notebooks, as a short summary and a timeline.
 
-A notebook may be opened anywhere, also where scripts are not run, so the picture is a plain SVG of few operations. The
-whole report of a run is `report.html` in its directory.
+Some notebook viewers do not run scripts, so the timeline is a static SVG with few operations. The full report is
+`report.html` in the run directory.
 """
 
 from collections.abc import Iterator, Sequence
@@ -27,42 +27,44 @@ from .templating import render_template
 from .timeline import Axis
 
 MOST: Final = 60
-"""How many operations a picture shows."""
+"""The maximum number of operations in a timeline."""
 WIDTH, ROW, LEFT = 860, 26, 90
-"""Pixels: of the picture, of one process in it, and of the names of processes."""
+"""The timeline's width, the row height, and the width of the process names, in pixels."""
 COLOURS: Final = {"valid": "#2e8540", "invalid": "#c0392b", "crashed": "#c0392b"}
 
 
 def history_html(history: History) -> str:
-    """How much there is of what, and the first operations."""
-    shown = history.operations[:MOST]
+    """Render a history's summary and a timeline of its first operations."""
+    operations = history.operations[:MOST]
     more = f"<p>The first {MOST} are shown.</p>" if len(history) > MOST else ""
-    return f"<div><p>{escape(repr(history))}</p>{picture(shown, history, frozenset())}{more}</div>"
+    return f"<div><p>{escape(repr(history))}</p>{picture(operations, history, frozenset())}{more}</div>"
 
 
 def verdict_html(verdict: Verdict, history: History | None) -> str:
-    """The verdict, its evidence in words, and a timeline of that; without the history only its sentence."""
+    """Render a verdict with its counterexamples and their timelines. Without a history, render only the heading."""
     evidence = "" if history is None else "".join(_evidence((verdict,), history, None))
     return f"<div>{_heading(verdict.grade, verdict.reason)}{evidence}</div>"
 
 
 def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> str:
-    """The grade of the run, the key events of a failure, the evidence, and the command that repeats it."""
-    story, violation = record.story, CheckedRun(record, history, verdicts).violation
+    """Render a run's verdict, key events, counterexamples and reproduction command."""
+    summary, violation = record.story, CheckedRun(record, history, verdicts).violation
     evidence = "".join(_evidence(verdicts, history, record.started_at))
-    again = f"<p><code>{escape(record.command)}</code></p>" if record.command else ""
-    if story is None or not story.sentences or violation is None:
-        return f"<div>{_heading(record.grade, record.sentence)}{evidence}{again}</div>"
-    told = render_template(
+    command = f"<p><code>{escape(record.command)}</code></p>" if record.command else ""
+    if summary is None or not summary.sentences or violation is None:
+        return f"<div>{_heading(record.grade, record.sentence)}{evidence}{command}</div>"
+    event_table = render_template(
         "notebook.html",
-        steps=story.sentences,
-        lanes=sorted({node for step in story.sentences for node in step.as_row.nodes}),
-        conclusions=conclusion_lines(story),
+        steps=summary.sentences,
+        lanes=sorted({node for step in summary.sentences for node in step.as_row.nodes}),
+        conclusions=conclusion_lines(summary),
         origin=record.started_at,
         milliseconds=milliseconds,
     )
     folded = f"<details><summary>Evidence</summary>{evidence}</details>" if evidence else ""
-    return f"<div>{_heading(record.grade, f'{violation.heading}: {violation.title}')}{told}{folded}{again}</div>"
+    return (
+        f"<div>{_heading(record.grade, f'{violation.heading}: {violation.title}')}{event_table}{folded}{command}</div>"
+    )
 
 
 def _heading(grade: str, sentence: str) -> str:
@@ -74,17 +76,17 @@ def _heading(grade: str, sentence: str) -> str:
 def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) -> Iterator[str]:
     for verdict in verdicts:
         for evidence in verdict.evidence:
-            words = "\n".join(explain(replace(verdict, evidence=(evidence,)), history, began))
-            yield f'<pre style="white-space:pre-wrap">{escape(words)}</pre>'
+            text = "\n".join(explain(replace(verdict, evidence=(evidence,)), history, began))
+            yield f'<pre style="white-space:pre-wrap">{escape(text)}</pre>'
             operations = sorted(evidence.operations, key=lambda operation: operation.call)
-            shown = operations[around(operations, evidence.culprit, MOST)]
-            yield picture(shown, history, frozenset({evidence.culprit}), began)
+            visible = operations[around(operations, evidence.culprit, MOST)]
+            yield picture(visible, history, frozenset({evidence.culprit}), began)
 
 
 def picture(
     operations: Sequence[Operation], history: History, culprits: frozenset[int], began: int | None = None
 ) -> str:
-    """A timeline with a row for each process; faults are shaded, operations to look at first are outlined."""
+    """Render a timeline with one row per process. Faults are shaded, and culprits are outlined."""
     if not operations:
         return ""
     first = min(operation.invoked for operation in operations)
@@ -97,7 +99,7 @@ def picture(
     def across(time: int) -> float:
         return round(LEFT + (min(max(time, first), last) - first) * scale, 1)
 
-    drawn = [
+    elements = [
         f'<rect x="{across(fault.start)}" y="0" width="{max(1, across(_end(fault, last)) - across(fault.start)):.1f}" '
         f'height="{ROW * len(rows)}" fill="{FAULT}" fill-opacity="0.2">'
         f"<title>{escape(fault.family)} {escape(', '.join(fault.targets))}</title></rect>"
@@ -105,9 +107,9 @@ def picture(
         if fault.start <= last and _end(fault, last) >= first
     ]
     legend = {"succeeded (ok)": "ok", "failed (fail)": "fail", "no response (info)": "info"}.items()
-    keys = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
-    keys += [("fault", f"{FAULT}55")] if drawn else []
-    drawn += (
+    legend_items = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
+    legend_items += [("fault", f"{FAULT}55")] if elements else []
+    elements += (
         f'<path d="M{across(time)} 0v{ROW * len(rows)}" stroke="currentColor" stroke-opacity="0.2"/><text '
         f'x="{across(time)}" y="{ROW * len(rows) + 14}" text-anchor="middle" fill="currentColor">'
         f"{escape(axis.clock.at(time))}</text>"
@@ -115,7 +117,7 @@ def picture(
     )
     for process, row in rows.items():
         name = escape(names.get(process, f"process {process}"))
-        drawn.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>')
+        elements.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>')
     next_in_row: dict[int, float] = {}
     begins = dict.fromkeys(rows, float(WIDTH))
     for operation in reversed(operations):
@@ -127,19 +129,19 @@ def picture(
         text = escape(label(operation))
         when = escape(clock.between(operation.invoked, operation.completed))
         outline = ' stroke="#c0392b" stroke-width="2.5"' if operation.index in culprits else ""
-        drawn.append(
+        elements.append(
             f'<rect x="{x}" y="{y}" width="{width:.1f}" height="{ROW - 6}" rx="3" '
             f'fill="{OUTCOMES[operation.outcome]}" fill-opacity="0.55"{outline}><title>{text}, {when}</title></rect>'
         )
-        space = 7 * len(text)
-        if width > space:
-            drawn.append(f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>')
-        elif x + width + space < next_in_row[operation.index]:
-            drawn.append(f'<text x="{x + width + 4:.1f}" y="{y + 14}" fill="currentColor">{text}</text>')
-    marks = " ".join(f'<span style="color:{colour}">■</span> {word}' for word, colour in keys)
+        text_width = 7 * len(text)
+        if width > text_width:
+            elements.append(f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>')
+        elif x + width + text_width < next_in_row[operation.index]:
+            elements.append(f'<text x="{x + width + 4:.1f}" y="{y + 14}" fill="currentColor">{text}</text>')
+    marks = " ".join(f'<span style="color:{colour}">■</span> {word}' for word, colour in legend_items)
     return (
         f'<svg viewBox="0 0 {WIDTH + 40} {ROW * len(rows) + 20}" width="{WIDTH + 40}" '
-        f'style="max-width:100%;font:12px sans-serif">{"".join(drawn)}</svg><p style="font-size:12px">{marks}</p>'
+        f'style="max-width:100%;font:12px sans-serif">{"".join(elements)}</svg><p style="font-size:12px">{marks}</p>'
     )
 
 

@@ -1,7 +1,7 @@
-"""Lays out operations as bars in the rows of their clients, with a linearization point on each one of an order.
+"""Lays out operations as bars in their clients' rows, and marks their linearization points.
 
-Calls and returns keep their order, but are moved apart until each bar has room for its label. So two answered
-operations overlap in the picture exactly if they did in time.
+Calls and returns keep their order, but are moved apart until each bar has room for its label. Two completed operations
+therefore overlap in the drawing if and only if they overlapped in time.
 """
 
 from collections import defaultdict
@@ -21,9 +21,9 @@ _CALL, _POINT, _RETURN = range(3)
 
 @dataclass(frozen=True)
 class Bar:
-    """An operation in words. `state` stands at its point. The `title` and the `facts` appear when it is pointed at.
+    """A formatted operation. `state` is shown at its linearization point; `title` and `facts` form its tooltip.
 
-    Its `role` is `placed`, `unplaced`, or `stuck` for the operation at which the order ends.
+    `role` is `placed` (linearized), `unplaced`, or `stuck` for the operation at which the linearization ends.
     """
 
     operation: Operation
@@ -37,7 +37,7 @@ class Bar:
 
 @dataclass(frozen=True)
 class Box:
-    """The place of a bar. `point` is on its lower edge, and None if it is `unplaced`."""
+    """The position of a bar. `point` is on its lower edge, or None if the bar is `unplaced`."""
 
     bar: Bar
     left: int
@@ -48,7 +48,7 @@ class Box:
 
 @dataclass(frozen=True)
 class Layout:
-    """`rows` has the client of each row. The `boxes` of the order come first, in that order."""
+    """`rows` has the client of each row. `boxes` starts with the linearized operations, in linearization order."""
 
     rows: Sequence[str]
     boxes: Sequence[Box]
@@ -57,7 +57,7 @@ class Layout:
 
 
 def layout(placed: Sequence[Bar], others: Sequence[Bar]) -> Layout:
-    """The picture of an order. The first of the `others` may be stuck, and gets a point after all the `placed` ones."""
+    """Lay out a linearization. The first of `others` may be stuck; it then gets a point after all `placed` bars."""
     bars = [*placed, *others]
     lefts, points, rights = _spread(bars)
     _centre(points, lefts, rights)
@@ -72,7 +72,7 @@ def layout(placed: Sequence[Bar], others: Sequence[Bar]) -> Layout:
 
 
 def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
-    """The x of each call, of each point at its earliest, and of each return, by the number of the bar."""
+    """Return three maps from bar index to x: of the call, the earliest linearization point, and the return."""
     events = []
     latest_call = min(bar.operation.call for bar in bars)
     for number, bar in enumerate(bars):
@@ -98,7 +98,7 @@ def _spread(bars: Sequence[Bar]) -> tuple[dict[int, int], ...]:
             x = points[number] = x + GAP
         else:
             x = rights[number] = max(x + GAP, end_of_label(number))
-    for number in lefts.keys() - rights.keys():  # Without an answer, a bar is only as long as it must be.
+    for number in lefts.keys() - rights.keys():  # A bar without a response has the minimum length.
         rights[number] = max(end_of_label(number), points.get(number, 0) + GAP)
     return lefts, points, rights
 
@@ -112,11 +112,11 @@ def _centre(points: dict[int, int], lefts: Mapping[int, int], rights: Mapping[in
 
 
 def _rows(bars: Sequence[Bar], lefts: Mapping[int, int], rights: Mapping[int, int]) -> dict[int, tuple[str, int]]:
-    """The client of each bar, and the first of its rows that has room. It needs several if it gave up waiting."""
+    """Assign each bar to `(client, first free row)`. A client needs several rows if an operation timed out."""
     ends: defaultdict[tuple[str, int], int] = defaultdict(int)
     rows = {}
     for number in sorted(lefts, key=lefts.__getitem__):
-        own = ((bars[number].client, line) for line in range(len(bars)))
-        rows[number] = next(row for row in own if ends[row] < lefts[number])
+        client_rows = ((bars[number].client, line) for line in range(len(bars)))
+        rows[number] = next(row for row in client_rows if ends[row] < lefts[number])
         ends[rows[number]] = rights[number]
     return rows
