@@ -14,7 +14,9 @@ from .context import AnomalyContext
 def element_missing(case: AnomalyContext) -> Iterator[str]:
     """Describe a set read that misses an element whose add completed before the read began."""
     adds = [each for each in case.operations if each.f == "add" and each.outcome == "ok"]
-    for reader in _answered(case, "read") if all(each.f in ("add", "read") for each in case.scope) else ():
+    if not all(each.f in ("add", "read") for each in case.scope):
+        return
+    for reader in _answered(case, "read"):
         elements = {*map(_key, reader.output)} if isinstance(reader.output, tuple) else None
         for add in adds:
             if elements is not None and _key(add.input) not in elements and add.precedes(reader):

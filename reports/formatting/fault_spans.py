@@ -49,7 +49,9 @@ def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tup
             starts.append(event)
         elif event.what in ("stop", "heal"):
             ending = [position for position, start in ongoing.items() if _ends(start, event)]
-            for position in ending if event.what == "heal" else ending[:1]:
+            if event.what == "stop":
+                ending = ending[:1]
+            for position in ending:
                 start = ongoing.pop(position)
                 stop = stopped.get(start.unit, event.time) if event.what == "heal" else event.time
                 end_times[position] = stop if start.time <= stop <= event.time else event.time

@@ -246,7 +246,8 @@ def _fault_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
 
 def _leader_bars(run: CheckedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
     """Yield each term as `(lane, bar)`. One lane per server makes simultaneous leaders visible."""
-    for term in run.servers.roles if run.servers else ():
+    roles = run.servers.roles if run.servers else ()
+    for term in roles:
         if term.role in PRIMARY_ROLES:
             title = f"{term.server} is {term.role} ({axis.clock.between(term.start, term.end)})"
             yield f"{term.server} leads", Bar(_x(axis, term.start), _x(axis, term.end), title=title)

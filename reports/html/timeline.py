@@ -135,7 +135,8 @@ def timeline(
 def _events(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list[str]:
     """A mark for each place at which a server has events, with their text as its title. Adds their rows to `titles`."""
     places: defaultdict[tuple[str, int], list[str]] = defaultdict(list)
-    for event in servers.events if servers else ():
+    events = servers.events if servers else ()
+    for event in events:
         if axis.first <= event.time <= axis.last:
             x = axis.x(event.time)
             places[f"{event.server} events", x - x % MARK].append(f"{axis.clock.at(event.time)} {event.text}")
@@ -153,7 +154,8 @@ def _backdrop(
     axis: Axis, faults: Sequence[Span], servers: ServerRecord | None
 ) -> Iterator[tuple[str, str, int, int | None]]:
     """The bars below the clients: the title of the row, the CSS class, the start and the end."""
-    for span in () if servers is None else servers.roles:
+    roles = () if servers is None else servers.roles
+    for span in roles:
         if span.start <= axis.last and span.end >= axis.first:
             yield span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end
     during = active(faults, axis.first, axis.last)

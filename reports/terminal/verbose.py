@@ -163,7 +163,8 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
 
 def trail_lines(record: "RunRecord") -> Iterator[Line]:
     """Where the values of the counterexample were seen in the transfers and files of external programs."""
-    for trail in record.story.trails if record.story else ():
+    trails = record.story.trails if record.story else ()
+    for trail in trails:
         yield from (Line(""), Line(f"{trail.heading} (a byte search can miss or misidentify a value):", "strong"))
         yield from (Line(f"  {text}") for text in trail.lines)
 

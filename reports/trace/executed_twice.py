@@ -51,7 +51,9 @@ def _effects(
     requests = {each.id for each in index.requests(operation.index) if operation.f != "swap"}
     for event in index.at(server, index.invocations[operation.index].id, last.id):
         # A mapping that appears as a whole is a transfer of state, and a restart recovers earlier effects.
-        for change in () if event.kind == "start" else event.changes:
+        if event.kind == "start":
+            continue
+        for change in event.changes:
             if change.is_on_disk or not _is_effect(change, operation):
                 continue
             if operation.f == "swap" and not _moves_value(change, writes):

@@ -65,7 +65,8 @@ def _history_events(messages: Sequence[Mapping[str, Any]], run: CheckedRun) -> I
     faults = (event for event in run.history.nemesis if event.what != "crash")
     others = [nemesis_event(replace(event, detail=details.get(event.unit, event.detail))) for event in faults]
     others += map(crash_event, run.record.crashes)
-    for line in run.servers.logs if run.servers else ():
+    log_lines = run.servers.logs if run.servers else ()
+    for line in log_lines:
         others.append(Event(id=0, time=line.time, kind="log", node=line.server, text=line.text, approximate_time=True))
     yield from (((event.time, -1, 0), event) for event in others)
 

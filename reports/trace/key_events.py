@@ -281,7 +281,9 @@ class _Selection:
         """The last change of each field. Of a subnode, such as a replicated log, only the last change of any."""
         last: dict[object, Event] = {}
         for event in self._index.at(server, 0, self._last):
-            for change in () if event.is_first_start else event.changes:
+            if event.is_first_start:
+                continue
+            for change in event.changes:
                 if not change.is_on_disk:
                     subnode, slash, _ = change.path[1].rpartition("/")
                     last[subnode if slash else change.variable] = event

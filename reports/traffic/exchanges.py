@@ -122,5 +122,7 @@ def _share_results(transaction: Sequence[Exchange]) -> None:
     """Redis answers QUEUED in a transaction, and gives all results at EXEC. Each command gets its own."""
     queued = [each for each in transaction if each.reply and each.reply.status == "QUEUED"]
     results = transaction[-1].reply.rows if transaction[-1].reply else ()
-    for each, row in zip(queued, results, strict=False) if len(results) == len(queued) else ():
+    if len(results) != len(queued):
+        return
+    for each, row in zip(queued, results, strict=True):
         each.reply = Reply("QUEUED, then", (row,), in_transaction=True)

@@ -36,7 +36,9 @@ def _parsed(sql: str) -> Any:
     numbers = count(1)
     sql = re.sub(r"^\s*TABLE\b", "SELECT * FROM", sql, flags=re.IGNORECASE)
     sql = re.sub(r"('(?:[^']|'')*')|\$(\d+)|\?", lambda found: found[1] or f":p{found[2] or next(numbers)}", sql)
-    for dialect in ("postgres", "mysql") if _ON_ROWS.match(sql) else ():
+    if not _ON_ROWS.match(sql):
+        return None
+    for dialect in ("postgres", "mysql"):
         with suppress(Exception):  # Odd text makes sqlglot raise more than its own errors.
             tree = sqlglot.parse_one(sql, read=dialect)
             return tree if all(each.this for each in tree.find_all(exp.Insert, exp.Update, exp.Delete)) else None
@@ -57,7 +59,8 @@ def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
     where = statement and statement.args.get("where")
     if where and where.this:
         whole = where.this.unnest()
-        for each in whole.flatten() if isinstance(whole, exp.And) else [whole]:
+        conditions = whole.flatten() if isinstance(whole, exp.And) else [whole]
+        for each in conditions:
             if isinstance(each, exp.EQ | exp.In) and isinstance(each.this, exp.Column):
                 yield each.this.name.lower(), [each.expression] if isinstance(each, exp.EQ) else each.expressions
 

@@ -154,7 +154,8 @@ def _faults(run: CheckedRun, end: int) -> Iterator[Interval]:
 
 def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
     """A later interval covers an earlier one."""
-    for span in run.servers.roles if run.servers else ():
+    roles = run.servers.roles if run.servers else ()
+    for span in roles:
         name = "leader" if span.role in PRIMARY_ROLES else "role"
         yield Interval(name, sanitize_text(span.role), (span.server,), span.start, span.end)
     for fault in faults:

@@ -65,7 +65,9 @@ class WrittenValues:
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
         """The faults that held the missed value up on its way to another server."""
-        for copy in self._missed.copies if self._missed else ():
+        if not self._missed:
+            return
+        for copy in self._missed.copies:
             for fault in active(self._observed.faults, copy.sent, copy.sent):
                 is_on_link = (copy.src, copy.dst) in self._links.get(fault.unit, ())
                 if copy.is_late and fault.family in BLOCKING and is_on_link:

@@ -56,7 +56,8 @@ class FunctionIndex:
 
 def _functions_by_line(file: SourceFile) -> dict[int, SourceFunction]:
     by_line: dict[int, SourceFunction] = {}
-    for function in _python_functions(file) if file.path.endswith(".py") else _braced_functions(file):
+    functions = _python_functions(file) if file.path.endswith(".py") else _braced_functions(file)
+    for function in functions:
         by_line |= dict.fromkeys(range(function.first, function.last + 1), function)
     for is_in_function, group in groupby(range(1, len(file.lines) + 1), by_line.__contains__):
         numbers = list(group)
