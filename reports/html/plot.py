@@ -1,4 +1,4 @@
-"""A picture of latencies for matplotlib, with the colours, times and quantiles of a report's page."""
+"""Plots latencies with matplotlib, using the same colours, times and quantiles as the HTML report."""
 
 from math import nan
 from typing import TYPE_CHECKING, Final
@@ -22,10 +22,10 @@ LINES: Final = {0.5: "solid", 0.95: "dashed", 0.99: "dotted"}
 
 
 def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
-    """How long each operation took, over time; operations that nobody answered stand where they were given up.
+    """Plot each operation's latency against its invocation time. A timeout counts as the time that the client waited.
 
-    Those without a completion stand on the top edge, and those that took no time on the bottom edge.
-    Raises UsageError without matplotlib.
+    Operations without a completion are drawn on the top edge, and zero latencies on the bottom edge. Raises UsageError
+    if matplotlib is not installed.
     """
     try:
         from matplotlib import pyplot
@@ -71,7 +71,7 @@ def _points(axes: "Axes", history: History, origin: int) -> None:
 def _quantiles(axes: "Axes", history: History, origin: int) -> None:
     intervals = Intervals.for_operations(*history.span, len(history))
     edges = [(intervals.first - origin + number * intervals.width) / SECOND for number in range(intervals.number + 1)]
-    for fraction, took in quantiles(history, intervals).items():
-        if any(took):
-            values = [each / MILLISECOND if each else nan for each in took]
+    for fraction, series in quantiles(history, intervals).items():
+        if any(series):
+            values = [each / MILLISECOND if each else nan for each in series]
             axes.stairs(values, edges, baseline=None, color="black", ls=LINES[fraction], label=QUANTILES[fraction])

@@ -1,4 +1,4 @@
-"""The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
+"""Renders a run's report as a self-contained HTML file. Identical runs produce identical bytes."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -38,12 +38,12 @@ def render(
     trace: Trace | None = None,
     redact: Callable[[CheckedRun], CheckedRun] | None = None,
 ) -> str:
-    """The whole report as HTML. Nothing in it depends on when or where it was made.
+    """Render the report as HTML. The result does not depend on when or where it is rendered.
 
-    If the run was shrunk, the page opens on the `smallest` run, and has a switch to the original one. With a `run_id`,
-    it has the command that shrinks the run. With the `checkers` that gave the verdicts, it has the linearization
-    diagram. `adapted` is the history as they were given it, if that differs. Without a `trace`, the events are taken
-    from the history. `redact` is applied to both runs.
+    If the run was shrunk, the page opens on the `smallest` run, and has a switch to the original one. A `run_id` adds
+    the command that shrinks the run. The `checkers` that produced the verdicts add the linearization diagram; `adapted`
+    is the history that they received, if it differs. Without a `trace`, the events are taken from the history. `redact`
+    is applied to both runs.
     """
     run = CheckedRun(record, history, verdicts, servers, trace)
     if redact is not None:
@@ -74,11 +74,12 @@ def render_check(
     checkers: Sequence[Checker] = (),
     adapted: History | None = None,
 ) -> str:
-    """A report of a history from elsewhere; `label` names it in the report, `facts` are more to say of it, by name.
+    """Render the report for a history that was loaded from a file.
 
-    `beyond` says what it still is if it is not linearizable; `warnings` are shown besides those of the history. Times
-    are shown since `began` (nanoseconds), or since the first event where that is None. `graded` is the grade with its
-    reason, to which the invariants, crashes and liveness of a `run` may have led.
+    `label` names the history, and `facts` are further (name, value) pairs to display. `graded` is the overall verdict
+    and its reason, which may come from the invariants, crashes or liveness of `run`. `beyond` lists the weaker
+    guarantees that a non-linearizable history satisfies. `warnings` are added to the history's warnings. Times count
+    from `began` (nanoseconds), which defaults to the first event.
     """
     names = names_in_file(history.labels)
     verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]

@@ -1,4 +1,4 @@
-"""Renders the templates of pages. A page is one file with its style sheet and script inside, and loads nothing else."""
+"""Renders page templates. Each page embeds its style sheet and script, and loads no other resources."""
 
 import hashlib
 import os
@@ -31,7 +31,7 @@ def render_template(
     served: bool = False,
     **values: object,
 ) -> str:
-    """The page as HTML; all values are escaped. A `served` page may load pages from its own server.
+    """Render a page as HTML, escaping all values. A `served` page may load pages from its server.
 
     `styles` are files in `static/`, and `script` is source text. The defaults are for the pages that list runs.
     """
@@ -46,7 +46,7 @@ def render_template(
 
 
 class _CompiledTemplates(FileSystemBytecodeCache):
-    """Keeps compiled templates beside the compiled modules, because compiling takes longer than a short run."""
+    """Caches compiled templates in `__pycache__`, because compiling them takes longer than a short run."""
 
     def get_source_checksum(self, source: str) -> str:
         """The compiled code also depends on the version of Jinja, and on the options in this file."""
@@ -64,7 +64,7 @@ class _CompiledTemplates(FileSystemBytecodeCache):
 
 @cache
 def _environment() -> Environment:
-    made = Environment(
+    environment = Environment(
         loader=FileSystemLoader(HERE / "templates"),
         bytecode_cache=_CompiledTemplates(str(HERE / "__pycache__"), f"%s.{sys.implementation.cache_tag}.jinja"),
         autoescape=True,
@@ -73,21 +73,21 @@ def _environment() -> Environment:
         lstrip_blocks=True,
         finalize=_printable,
     )
-    made.filters.update(clipped=truncate_text, counted=pluralize, duration=duration, either=either)
-    made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
-    made.filters.update(with_code=_with_code, verdict=labels.verdict_name, status=labels.status_name)
-    made.filters.update(failure=labels.group_name, fault=labels.fault_name, facts=labels.shown_facts)
-    return made
+    environment.filters.update(clipped=truncate_text, counted=pluralize, duration=duration, either=either)
+    environment.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
+    environment.filters.update(with_code=_with_code, verdict=labels.verdict_name, status=labels.status_name)
+    environment.filters.update(failure=labels.group_name, fault=labels.fault_name, facts=labels.shown_facts)
+    return environment
 
 
 def _with_code(text: str) -> Markup:
-    """The text with the parts between backticks as code."""
+    """Render the parts between backticks as `<code>`."""
     parts = enumerate(re.split("`([^`]*)`", sanitize_text(text, 2_000)))
-    return Markup().join(Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in parts)
+    return Markup().join(Markup("<code>{}</code>").format(part) if index % 2 else part for index, part in parts)
 
 
 def _sentence(text: str) -> str:
-    """The text with a capital letter, if it begins with a word that cannot be the name of a node."""
+    """Capitalize the text if it starts with one of a few common words. Node names must keep their case."""
     first = text.partition(" ")[0]
     words = ("a", "after", "at", "faults", "in", "no", "process", "request", "slots", "the", "transaction", "two")
     return text[0].upper() + text[1:] if first in words else text

@@ -1,4 +1,4 @@
-"""The coverage of a system's own code by many runs."""
+"""Branch coverage of the system under test, across many runs."""
 
 from typing import Final
 
@@ -24,7 +24,7 @@ class Unreached(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Branches(msgspec.Struct, frozen=True, kw_only=True):
-    """How many branches there are in the `files` of which some code ran, and where unreached code begins."""
+    """Branch counts for the `files` in which some code ran, and the branches at which unreached code begins."""
 
     total: int
     reached: int

@@ -1,4 +1,4 @@
-"""The place of a failed walk in words: at which packets its servers left."""
+"""Describes the fault sequence of a failed quorum churn run: which server left after which packet."""
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
@@ -8,13 +8,13 @@ from splitbrain.nemesis.scene import Ending, Way
 from ..formatting.text import pluralize
 
 MOST_TOLD: Final = 6
-"""A longer walk has no place, because most of its scenes have nothing to do with the failure."""
+"""A longer sequence is not reported, because most of its steps are unrelated to the failure."""
 
 _LEFT: Final[dict[Way, str]] = {"partition": "was isolated", "kill": "was killed", "pause": "was paused"}
 
 
 class Change(NamedTuple):
-    """The end of a scene, as it happened. `returner` is "" if no server came back."""
+    """The quorum change that ended a churn step. `returner` is "" if no server rejoined."""
 
     packets: int
     is_in_write: bool
@@ -34,8 +34,8 @@ class Change(NamedTuple):
             "response": f"after {pluralize(self.packets, 'response')}",
             "broadcast": f"after {pluralize(self.packets, 'broadcast')} or response{'s' * (self.packets > 1)}",
         }[self.ending]
-        who = " and ".join(self.restarted)
-        restart = who and f"{who} {'lost power and ' * self.loses_power}restarted"
+        servers = " and ".join(self.restarted)
+        restart = servers and f"{servers} {'lost power and ' * self.loses_power}restarted"
         events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} returned", restart)
         return f"{when}, {', '.join(filter(None, events))}"
 

@@ -15,7 +15,7 @@ QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
 
 @dataclass(frozen=True)
 class Count:
-    """Operations of one f and outcome. Latencies are in nanoseconds, None where nothing was answered."""
+    """The statistics of one operation type and outcome. Latencies are nanoseconds, or None without any response."""
 
     f: str
     outcome: str
@@ -36,7 +36,7 @@ class Intervals:
 
     @classmethod
     def for_operations(cls, first: int, last: int, operations: int) -> "Intervals":
-        """Between 12 and 100 intervals, with about 30 operations in each."""
+        """Create between 12 and 100 intervals, with about 30 operations in each."""
         return cls(first, max(last, first + 1), max(12, min(100, operations // 30)))
 
     @property
@@ -44,28 +44,28 @@ class Intervals:
         return (self.last - self.first) / self.number
 
     def index(self, time: int) -> int:
-        """The number of the interval that has this time. The last interval includes its end."""
-        found = (time - self.first) * self.number // (self.last - self.first)
-        if found < 0:
+        """Return the index of the interval that contains `time`, clamped to the valid range."""
+        position = (time - self.first) * self.number // (self.last - self.first)
+        if position < 0:
             return 0
-        return found if found < self.number else self.number - 1
+        return position if position < self.number else self.number - 1
 
 
 def counts(operations: Iterable[Operation]) -> tuple[Count, ...]:
-    """One row for every f and outcome that occurred, by f, then ok, fail, info."""
-    took: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
-    number: Counter[tuple[str, str]] = Counter()
+    """Return a row for each operation type and outcome, sorted by type, then in the order ok, fail, info."""
+    latencies: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
+    totals: Counter[tuple[str, str]] = Counter()
     for operation in operations:
         kind = operation.f, operation.outcome
-        number[kind] += 1
+        totals[kind] += 1
         if operation.outcome != "info" and operation.completed is not None:
-            took[kind].append(operation.completed - operation.invoked)
-    rows = sorted(number, key=lambda kind: (kind[0], OUTCOMES.index(kind[1])))
-    return tuple(_count(f, outcome, number[f, outcome], sorted(took[f, outcome])) for f, outcome in rows)
+            latencies[kind].append(operation.completed - operation.invoked)
+    rows = sorted(totals, key=lambda kind: (kind[0], OUTCOMES.index(kind[1])))
+    return tuple(_count(f, outcome, totals[f, outcome], sorted(latencies[f, outcome])) for f, outcome in rows)
 
 
 def quantile(ordered: Sequence[int], fraction: float) -> int | None:
-    """The smallest value that at least `fraction` of the values do not exceed (nearest rank); None if there is none."""
+    """Return the nearest-rank quantile of sorted values, or None if there are no values."""
     if not ordered:
         return None
     rank = -int(-fraction * len(ordered) // 1)
@@ -73,21 +73,21 @@ def quantile(ordered: Sequence[int], fraction: float) -> int | None:
 
 
 def quantiles(operations: Iterable[Operation], intervals: Intervals) -> dict[float, list[int | None]]:
-    """For each of `QUANTILES`, the latency of the operations invoked in each interval; None where there are none.
+    """For each of `QUANTILES`, return the latency of the operations invoked in each interval, or None if it is empty.
 
-    As in Jepsen, all outcomes count: an operation without an answer took as long as its client waited.
+    As in Jepsen, all outcomes count: the latency of an operation without a response is the time that its client waited.
     """
-    took: list[list[int]] = [[] for _ in range(intervals.number)]
+    by_interval: list[list[int]] = [[] for _ in range(intervals.number)]
     for operation in operations:
         if operation.completed is not None:
-            took[intervals.index(operation.invoked)].append(operation.completed - operation.invoked)
-    for latencies in took:
+            by_interval[intervals.index(operation.invoked)].append(operation.completed - operation.invoked)
+    for latencies in by_interval:
         latencies.sort()
-    return {fraction: [quantile(latencies, fraction) for latencies in took] for fraction in QUANTILES}
+    return {fraction: [quantile(latencies, fraction) for latencies in by_interval] for fraction in QUANTILES}
 
 
 def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, list[float]]:
-    """For each outcome that occurred, the completions per second in each interval.
+    """For each outcome that occurred, return the completions per second in each interval.
 
     An operation without a completion counts at its invocation.
     """

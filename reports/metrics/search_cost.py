@@ -1,4 +1,4 @@
-"""The work that a search has put into each kind of run."""
+"""Counts the work that a search has spent on each strategy."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -13,24 +13,24 @@ RunKind = Literal["aimed", "drawn", "walk", "stall"]
 
 
 class SearchCost(Struct, frozen=True, omit_defaults=True):
-    """One run of a search, without its repeats."""
+    """The cost of one search run, excluding its reruns."""
 
     kind: RunKind
     sizes: tuple[tuple[str, int], ...] = ()
     """The fields of the test that the search has chosen, such as `servers`, with their values."""
     work: int = 0
-    """Its cost, counted in operations (bench/search/scheduler.py). It is 0 if the run came to no result."""
+    """The cost in operations (see `bench/search/scheduler.py`), or 0 if the run produced no result."""
     scenes: int = 0
 
 
 @dataclass
 class Efforts:
-    """The sum of many runs."""
+    """The totals of many search runs. `scenes` counts quorum changes."""
 
     runs: Counter[RunKind] = field(default_factory=Counter)
     scenes: int = 0
     with_servers: Counter[int] = field(default_factory=Counter)
-    """The number of walks with each number of servers that the search has chosen."""
+    """The number of quorum churn runs for each cluster size that the search chose."""
 
     def add(self, run: SearchCost) -> None:
         self.runs[run.kind] += 1
@@ -43,7 +43,7 @@ class Efforts:
         tried = f"{len(sites.tried):,} of {pluralize(len(sites.seen), 'crash point')}"
         stopped = f"stopped servers at {tried}" if sites.seen else "saw no file changes"
         sizes = ", ".join(
-            f"{pluralize(walks, 'run')} used {servers} servers" for servers, walks in sorted(self.with_servers.items())
+            f"{pluralize(count, 'run')} used {servers} servers" for servers, count in sorted(self.with_servers.items())
         )
         larger = f" ({sizes})" if sizes else ""
         stall_points = pluralize(len(sites.stalled), "location")
@@ -55,4 +55,4 @@ class Efforts:
             "stall": f"{pluralize(runs['stall'], 'run')} suspended threads at {stall_points}",
             "drawn": f"{pluralize(runs['drawn'], 'run')} had random faults",
         }
-        return "; ".join(words for kind, words in parts.items() if runs[kind])
+        return "; ".join(text for kind, text in parts.items() if runs[kind])

@@ -1,4 +1,4 @@
-"""Stalls of threads in words."""
+"""Describes thread suspensions, whose fault type is `stall`."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -9,11 +9,11 @@ from splitbrain.nemesis.search_tuning import AFTER_END
 from splitbrain.support.units import MILLISECOND, SECOND
 
 RECENT: Final = SECOND
-"""A crash is seen within so long after the stall that has led to it."""
+"""A crash up to this long after a suspension may have been caused by it."""
 
 
 def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
-    """Such as: a thread of n1 was suspended for 91 ms in `store` (kv.c:41), before `pthread_mutex_lock`."""
+    """Describe a suspension, as in "a thread of n1 was suspended for 91 ms in `store` (kv.c:41)"."""
     assert stall.place is not None
     server, start = stall.place.server, stall.started or 0
     length = "" if stall.stopped is None else f" for {max(1, round((stall.stopped - start) / MILLISECOND)):,} ms"
@@ -23,13 +23,13 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
 
 
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
-    """The faults that have killed the server while its thread stood, or just after."""
+    """Return the faults that killed the server while its thread was suspended, or just after."""
     kills = (each for each in effects if each.family in KILLS and {*each.targets} & {*stall.targets})
     return (each for each in kills if _covers(stall, each.started or 0, AFTER_END))
 
 
 def stall_before_crash(server: str, time: int, effects: Sequence[Effect]) -> str:
-    """A warning if a thread of the server stood when it crashed, or just before; "" if none did."""
+    """Return a warning if the server crashed during or just after a thread suspension, or "" otherwise."""
     stalls = [each for each in effects if each.family == "stall" and each.place and server in each.targets]
     recent = [each for each in stalls if _covers(each, time, RECENT)]
     if not recent:

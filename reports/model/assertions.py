@@ -1,4 +1,4 @@
-"""The assertions inside servers: whether a run met each of them, and how many runs of a series did."""
+"""Assertions inside servers: whether a run met each one, and how many of several runs did."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -13,13 +13,13 @@ AssertionKind = Literal["always", "always_or_unreachable", "sometimes", "reachab
 GOALS: Final = ("sometimes", "reachable")
 """These kinds name a state that runs should reach. The other kinds are invariants."""
 MAY_BE_LOST: Final = "assertions may have been lost"
-"""The reason of an `unknown` run begins so. What differs from run to run follows after a semicolon."""
+"""The fixed prefix of an inconclusive run's reason. Run-specific details follow a semicolon."""
 
 
 class Assertion(msgspec.Struct, frozen=True, kw_only=True):
-    """One assertion in one run, over all servers. `location` is such as `store.py:25`, or "".
+    """One assertion in one run, across all servers. `location` has the form `store.py:25`, or is "".
 
-    A `sometimes` is `met` if it was true once. The other kinds are met if a server reached them.
+    A `sometimes` is `met` if it was true at least once. The other kinds are met if a server reached them.
     """
 
     kind: AssertionKind
@@ -29,12 +29,12 @@ class Assertion(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_wanted(self) -> bool:
-        """Whether a run tests less if it does not meet it."""
+        """Whether the assertion counts toward coverage: a run that does not meet it has tested less."""
         return self.kind in (*GOALS, "always")
 
 
 class Share(msgspec.Struct, frozen=True, kw_only=True):
-    """An assertion that was `met` in so many of the `runs` of its system."""
+    """An assertion's coverage: `met` of the system's `runs` met it."""
 
     kind: AssertionKind
     message: str
@@ -67,7 +67,7 @@ class Shares:
             self._locations.setdefault((each.kind, each.message), each.location)
 
     def listed(self) -> tuple[Share, ...]:
-        """Those that no run met come first. Then goals come before `always`, and rare ones before frequent ones."""
+        """Return the shares, unmet ones first. Next, goals sort before `always`, and rare ones before frequent ones."""
         shares = (
             Share(kind=kind, message=message, location=self._locations[kind, message], met=met, runs=self._runs)
             for (kind, message), met in self._met.items()
@@ -80,7 +80,7 @@ class Shares:
 
 
 def shares_sentence(shares: Sequence[Share]) -> str:
-    """The heading of a list of shares."""
+    """Return the heading for a list of shares."""
     unmet = sum(not share.met for share in shares)
     if not unmet:
         return "each was met in at least one run"
@@ -88,9 +88,9 @@ def shares_sentence(shares: Sequence[Share]) -> str:
 
 
 def run_sentence(assertions: Sequence[Assertion]) -> str:
-    """The assertions of one run in short, such as `2 of 3 invariants checked; 1 of 4 sometimes/reachable met`."""
+    """Summarize one run's assertions, as in `2 of 3 invariants checked; 1 of 4 sometimes/reachable met`."""
     goals = [each.met for each in assertions if each.kind in GOALS]
-    # An `unreachable` needs no visit to be checked.
+    # An `unreachable` is checked even if no server reaches it.
     invariants = [each.met or each.kind == "unreachable" for each in assertions if each.kind not in GOALS]
     parts = []
     if invariants:

@@ -1,4 +1,4 @@
-"""A judged run, with everything that the terminal and the page show of it."""
+"""A checked run, with all the data that the terminal and the HTML report need."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -30,13 +30,13 @@ class CheckedRun:
 
     @cached_property
     def culprit(self) -> Operation | None:
-        """The operation with the wrong answer, if the violation is one."""
+        """The operation with the invalid response, if the violation has one."""
         if self.violation is None or self.violation.operation is None:
             return None
         return next((each for each in self.history.operations if each.index == self.violation.operation), None)
 
     def has_result(self, operation: Operation) -> bool:
-        """Whether operations with this name return a value, so that a missing output is shown as null."""
+        """Return whether operations of this type return a value, so that a missing output is shown as null."""
         return operation.f in self._functions_with_results
 
     @cached_property
@@ -48,7 +48,7 @@ class CheckedRun:
 
     @property
     def violated_at(self) -> int | None:
-        """The time of the wrong answer, the crash, the broken invariant or the first request that was not served."""
+        """The time of the invalid response, the crash, the broken invariant or the first unserved request."""
         if self.culprit is not None:
             return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
         failure = failure_of(self)
@@ -56,7 +56,7 @@ class CheckedRun:
 
     @property
     def earlier_sign(self) -> Finding | None:
-        """The first invariant that broke before the wrong answer."""
+        """The first invariant that broke before the invalid response."""
         at = self.violated_at if self.culprit else None
         return next((each for each in self.record.findings if at and each.time <= at and not each.is_check), None)
 
@@ -66,7 +66,7 @@ class CheckedRun:
 
 
 def reduction(small: Size, recorded: Size) -> str:
-    """Compares the sizes of two runs: `operations 118 → 4, faults 21 → 1`."""
+    """Compare the sizes of two runs, as in `operations 118 → 4, faults 21 → 1`."""
     counts = {"operations": (recorded.operations, small.operations), "faults": (recorded.faults, small.faults)}
     text = ", ".join(f"{noun} {before:,} → {now:,}" for noun, (before, now) in counts.items())
     # The total would differ from the option `servers` in a system with several groups or a view service.
@@ -75,5 +75,5 @@ def reduction(small: Size, recorded: Size) -> str:
 
 
 def shrinkage(small: Size, recorded: Size) -> str:
-    """The same as a heading: `Shrunk run: operations 118 → 4, faults 21 → 1`."""
+    """Return a heading such as `Shrunk run: operations 118 → 4, faults 21 → 1`."""
     return f"Shrunk run: {reduction(small, recorded)}"

@@ -47,7 +47,7 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
 
 
 def exit_name(code: int) -> str:
-    """`exit code 3` for 3, and `SIGSEGV` for -11."""
+    """Return `exit code 3` for 3, and `SIGSEGV` for -11."""
     if code >= 0:
         return f"exit code {code}"
     return next((each.name for each in signal.Signals if each == -code), f"signal {-code}")

@@ -1,4 +1,4 @@
-"""Everything that a report shows of one run, apart from its history."""
+"""`RunRecord` and its parts: the stored result of a run, apart from its history."""
 
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
@@ -25,7 +25,7 @@ Doubt = Literal[
     "lost-assertions",
     "unclear-response",
 ]
-"""A state that qualifies the grade of a run. docs/reference/results.md describes each."""
+"""A condition that qualifies a run's verdict. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
 SAME_SEED = "runs it again with the same seed"
@@ -35,7 +35,7 @@ COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Run again", NO_PROMISE:
 
 
 class Size(NamedTuple):
-    """The numbers of the operations of a run, of its faults that began, and of its servers."""
+    """A run's counts of operations, started faults and servers."""
 
     operations: int
     faults: int
@@ -43,11 +43,11 @@ class Size(NamedTuple):
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """An invariant that a monitor saw broken, at a node, at a time (nanoseconds).
+    """An invariant violation that a monitor observed on a node. `time` is in nanoseconds.
 
     For an assertion inside a server, `monitor` is its message. Its `location` (such as `store.py:25`) and its
-    `function` are "" if the server did not write them. For a failed `Check`, `monitor` is its name, and `sentence`
-    its output.
+    `function` are "" if the server did not report them. For a failed `Check`, `monitor` is its name, and `sentence` its
+    output.
     """
 
     monitor: str
@@ -65,21 +65,24 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def name(self) -> str:
-        """The invariant within a sentence: `one-vote`, or `“the log has no gaps”`."""
+        """The invariant's name for use in a sentence: `one-vote`, or `“the log has no gaps”`."""
         return f"“{self.monitor}”" if self.is_assertion else self.monitor
 
     @property
     def title(self) -> str:
-        """What went wrong: `invariant one-vote broken`, or `check all_paid failed`."""
+        """A short description, such as `invariant one-vote broken` or `check all_paid failed`."""
         return f"check {self.name} failed" if self.is_check else f"invariant {self.name} broken"
 
 
 class Crash(msgspec.Struct, frozen=True, kw_only=True):
-    """Code of the system went wrong in mid-run, at a time (nanoseconds): a handler raised, a program ended by itself.
+    """A crash of the system under test: a handler raised an exception, or a program exited unexpectedly.
 
-    `node` is "" where it was no node's. `excuse` names the family of faults that may do that, since the fault model
-    promises nothing about it; "" if there is none, and the run is `crashed`. `traceback` has a line for each frame of
-    the system's own code, and one with the values of variables.
+    Attributes:
+        node: The node that crashed, or "" if the crash belongs to none.
+        time: The time in nanoseconds.
+        excuse: The fault type because of which the crash is ignored, since the fault model guarantees nothing for it.
+            If this is "", the crash fails the run.
+        traceback: A line for each frame of the system's code, and one with the values of variables.
     """
 
     node: str
@@ -90,17 +93,17 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     origin: Origin | None = None
     """None in runs that releases up to 0.7 stored."""
     server: str = ""
-    """The server that did not start again, for a crash without a `node`."""
+    """The server that failed to restart, for a crash without a `node`."""
     summary: str = ""
     """The sentence without its time, and with only the fatal line of the `log`."""
     log: tuple[str, ...] = ()
 
 
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
-    """Whether operations invoked after heal were answered in time.
+    """Whether the operations that were invoked after fault injection ended got timely responses.
 
-    `promised` is False where nobody said they would be, and where the run ended before they could. `since` is when
-    the first request that was not served began (nanoseconds).
+    `promised` is False if the system does not guarantee liveness, or if the run ended too early to check it. `since` is
+    the invocation time of the first unserved request, in nanoseconds.
     """
 
     promised: bool
@@ -108,7 +111,7 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     sentence: str
     since: int | None = None
     reason: str = ""
-    """The `reason` of the origin, if a promise was not met."""
+    """The `Origin.reason` of a liveness failure."""
     summary: str = ""
     """The first unserved request. The `notes` are the other parts of the `sentence`."""
     notes: tuple[str, ...] = ()
@@ -186,7 +189,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         return sum(effect.started is not None for effect in self.effects)
 
     def absences(self, effects: Iterable[Effect]) -> list[Effect]:
-        """The effects that began after the fault phase, and no later than the first unserved request."""
+        """Return the effects that began after the fault phase, and no later than the first unserved request."""
         healed, since = self.healed_at, self.liveness.since
         if healed is None or since is None:
             return []
@@ -207,9 +210,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, again=f"{self.again}, as it was before shrinking")
 
     def size(self, operations: int) -> Size:
-        """The size of the run, given the number of operations in its history."""
+        """Return the size of the run, given the number of operations in its history."""
         return Size(operations, self.faults_begun, self.servers)
 
     def __repr__(self) -> str:
-        """The grade in a line."""
         return f"<RunRecord: {self.grade}, {self.sentence}>"

@@ -23,18 +23,18 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
     succeeded: int = 0
     succeeded_during_faults: int = 0
     writes: int | None = None
-    """Writes that were acknowledged before the heal. None if the workload has no operation that is known to write."""
+    """Writes acknowledged before fault injection ended. None if the workload has no known write operation."""
     writes_during_faults: int | None = None
     succeeded_after_crashes: int = 0
     writes_after_crashes: int = 0
-    """Those that were acknowledged before the heal, while permanent crashes were the only faults."""
+    """Writes acknowledged before fault injection ended, while permanent crashes were the only active faults."""
     failovers: int | None = None
-    """How often another server took the lead. None if the bench has seen no leader that could be replaced."""
+    """The number of leader changes. None if no replaceable leader was observed."""
     leader_faults: int = 0
     """Faults that stopped a leader, or cut it off from most of its group."""
     restarts: int = 0
     episodes: dict[str, int] = {}
-    """The number of faults that had an effect, by family."""
+    """The number of faults that had an effect, by fault type."""
 
     def __add__(self, other: "RunCounts") -> "RunCounts":
         return RunCounts(
@@ -52,7 +52,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def failover_missed(self) -> bool:
-        """Whether faults took a leader away, and yet no other server ever led."""
+        """Whether faults stopped or isolated a leader, but no other server took over."""
         return self.failovers == 0 and self.leader_faults > 0
 
     @property
@@ -87,7 +87,7 @@ class RunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def families(self) -> str:
-        """The episodes, the most frequent family first, such as `3 kill, 1 partition`."""
+        """The fault counts by type, most frequent first, such as `3 kill, 1 partition`."""
         return ", ".join(f"{count:,} {fault_name(family)}" for family, count in Counter(self.episodes).most_common())
 
     @property

@@ -1,4 +1,4 @@
-"""The servers during a run: the server of each operation, their roles over time, and their logs."""
+"""Observations of the servers in a run: which server handled each operation, their roles over time, and their logs."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -6,7 +6,7 @@ from typing import Final
 import msgspec
 
 LONGEST_EXCERPT: Final = 700
-"""The number of entries in an excerpt of the traffic."""
+"""The maximum number of entries in a traffic excerpt."""
 
 
 class RoleSpan(msgspec.Struct, frozen=True, gc=False):
@@ -45,13 +45,15 @@ class Entry(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of `servers.json`. Times are nanoseconds on the clock of the history.
+    """The content of `servers.json`. Times are nanoseconds on the history's clock.
 
-    `asked` has the server to which each operation was sent, by the number of the operation; where a client may try
-    several servers, the one whose message completed the operation. A server has no span in
-    `roles` while it does not answer. `logs` has the lines written during the run, in the order of their times.
-    `events` are those that the servers wrote beside their assertions, in the same order. `unconfirmed` are the
-    numbers of the reads that were answered sooner than the faults let their server ask a majority.
+    Attributes:
+        asked: The server to which each operation was sent, by operation index. If a client may try several servers,
+            this is the one whose message completed the operation.
+        roles: The reported roles. A server has no span while it is unresponsive.
+        logs: The lines logged during the run, in time order.
+        events: The events that servers reported through an assertion library, in time order.
+        unconfirmed: The indices of reads that returned before the faults would have let their server reach a majority.
     """
 
     format: int = 1
@@ -66,7 +68,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:
-    """The spans of roles up to `end`, from reports (time, server, role) in order. The role "" gets no span."""
+    """Convert ordered `(time, server, role)` reports into spans up to `end`. The role "" gets no span."""
     spans: list[RoleSpan] = []
     current: dict[str, tuple[str, int]] = {}
     for time, server, role in reports:

@@ -1,4 +1,7 @@
-"""The operations that a checker without evidence names, and the one key on which transactions conflict."""
+"""Derives approximate counterexamples to focus a report on.
+
+Some checkers only name operations, and a transaction counterexample may span several keys.
+"""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -16,99 +19,111 @@ from ..formatting.implied_values import READS
 from ..formatting.operation_values import written
 
 TRIED: Final = 5
-"""How many findings of a checker are looked at."""
+"""The maximum number of findings examined per checker."""
 
 
 def named_operations(verdicts: Sequence[Verdict], history: History) -> Iterator[Evidence]:
-    """What checkers without evidence name, as if it was that."""
+    """Yield an `Evidence` for the operations that invalid verdicts without a counterexample name."""
     for verdict in verdicts:
         if verdict.validity is Validity.INVALID and not verdict.evidence:
             yield from _named(verdict, history)
 
 
 def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
-    """The operations of the first findings. The one that was answered last is the one to look at."""
-    named_there = re.findall(r"\boperation (\d+)\b", verdict.reason)
-    findings = verdict.details.get("findings") or [{"operations": [int(index)]} for index in named_there]
+    """Yield an `Evidence` for each of the first findings. By default, the operation that ended last is the culprit."""
+    indexes_in_reason = re.findall(r"\boperation (\d+)\b", verdict.reason)
+    findings = verdict.details.get("findings") or [{"operations": [int(index)]} for index in indexes_in_reason]
     if not isinstance(findings, Sequence):
         return
-    known = {operation.index: operation for operation in history.operations}
+    by_index = {operation.index: operation for operation in history.operations}
     for finding in cast(Sequence[Mapping[str, object]], findings[:TRIED]):
         indexes = cast(Sequence[int], finding.get("operations", ()))
-        shown = [part for index in indexes if index in known for part in _parts(known[index], finding.get("value"))]
-        if not shown:
+        operations = [
+            part for index in indexes if index in by_index for part in _parts(by_index[index], finding.get("value"))
+        ]
+        if not operations:
             continue
-        if str(finding.get("anomaly")).startswith("lost") and shown[0].f == "enqueue":
-            shown += _found_empty(shown[0].key, history)
-        culprit = max(shown, key=lambda operation: operation.completed or 0)
-        reads = [operation for operation in shown if operation.f in READS]
-        if len(reads) == len(shown) > 1:
-            # They differ: the older value is the one to look at.
+        if str(finding.get("anomaly")).startswith("lost") and operations[0].f == "enqueue":
+            operations += _found_empty(operations[0].key, history)
+        culprit = max(operations, key=lambda operation: operation.completed or 0)
+        reads = [operation for operation in operations if operation.f in READS]
+        if len(reads) == len(operations) > 1:
+            # The reads disagree. The one with the oldest value is the culprit.
             written_at = {read.index: _writer(read, history) for read in reads}
-            culprit = min(reads, key=lambda read: -1 if (by := written_at[read.index]) is None else by.invoked)
-            shown = [*filter(None, written_at.values()), culprit]
-        key = culprit.key if all(operation.key == culprit.key for operation in shown) else None
-        yield Evidence(key=key, operations=tuple(shown), anomaly=str(finding.get("anomaly", "")), culprit=culprit.index)
+            culprit = min(reads, key=lambda read: -1 if (writer := written_at[read.index]) is None else writer.invoked)
+            operations = [*filter(None, written_at.values()), culprit]
+        key = culprit.key if all(operation.key == culprit.key for operation in operations) else None
+        yield Evidence(
+            key=key, operations=tuple(operations), anomaly=str(finding.get("anomaly", "")), culprit=culprit.index
+        )
 
 
 def _found_empty(key: Value, history: History) -> list[Operation]:
-    """The last operation that drained the queue or found it empty, if any. A lost element was gone before it."""
+    """Return the last operation that drained the queue or found it empty, if any. A lost element was gone by then."""
     return [each for each in history.operations if each.key == key and leaves_empty(each)][-1:]
 
 
 def _parts(operation: Operation, value: object) -> Iterator[Operation]:
-    """Of a transaction where the value was read, or all that it has written to the key of the value, each by itself."""
+    """Yield the steps of a transaction that concern `value`, as separate operations. Yield other operations whole.
+
+    If the transaction wrote the value, these are all its writes to that key. Otherwise, it is the first matching read.
+    """
     if operation.f != "txn":
         yield operation
         return
-    given, got = (
-        [part for part in about if isinstance(part, tuple) and len(part) == 3] if isinstance(about, tuple) else []
-        for about in (operation.input, operation.output)
+    requested, returned = (
+        [part for part in steps if isinstance(part, tuple) and len(part) == 3] if isinstance(steps, tuple) else []
+        for steps in (operation.input, operation.output)
     )
-    keys = [key for f, key, it in given if f == "write" and it == value]
+    keys = [key for f, key, step_value in requested if f == "write" and step_value == value]
     if keys:
-        writes = (it for f, key, it in given if f == "write" and key == keys[0])
-        yield from (replace(operation, f="write", key=keys[0], input=it, output=None) for it in writes)
+        writes = (step_value for f, key, step_value in requested if f == "write" and key == keys[0])
+        yield from (replace(operation, f="write", key=keys[0], input=step_value, output=None) for step_value in writes)
     else:
-        reads = [(key, it) for f, key, it in got if f == "read" and value in (it, key)]
-        yield from (replace(operation, f="read", key=key, input=None, output=it) for key, it in reads[:1])
+        reads = [(key, step_value) for f, key, step_value in returned if f == "read" and value in (step_value, key)]
+        yield from (
+            replace(operation, f="read", key=key, input=None, output=step_value) for key, step_value in reads[:1]
+        )
 
 
 def one_key_of(evidence: Evidence) -> Evidence | None:
-    """The evidence as if transactions of the steps `r`, `w` and `append` had only used the key whose read is wrong.
+    """Project a counterexample of `r`, `w` and `append` transactions onto the key with the suspect read.
 
-    That is the one of which the most was written by others and is not in what the culprit read. None if it reads none.
+    This is the key for which the culprit's read misses the most writes of the other transactions. Return None if the
+    culprit reads nothing. A counterexample whose culprit is not a transaction is returned unchanged.
     """
     culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
     if culprit is None or culprit.f != "txn":
         return evidence
     others = [each for each in evidence.operations if each is not culprit]
-    found: list[tuple[int, Evidence]] = []
+    candidates: list[tuple[int, Evidence]] = []
     steps = _steps(culprit.output)
     written = dict.fromkeys(key for each in others for f, key, _ in _steps(each.input) if f not in ("r", "scan"))
-    for f, key, it in (*steps, *(read for step in steps for read in _scanned(step, written))):
+    for f, key, value in (*steps, *(read for step in steps for read in _scanned(step, written))):
         if f == "r":
             writes = [write for each in others if (write := _write(each, key)) is not None]
-            missing = sum(write.input != it and not (isinstance(it, tuple) and write.input in it) for write in writes)
-            read = replace(culprit, f="read", key=key, input=None, output=it)
-            found.append((missing, replace_data(evidence, operations=(*writes, read), key=key)))
-    return max(found, key=lambda each: each[0])[1] if found else None
+            missing = sum(
+                write.input != value and not (isinstance(value, tuple) and write.input in value) for write in writes
+            )
+            read = replace(culprit, f="read", key=key, input=None, output=value)
+            candidates.append((missing, replace_data(evidence, operations=(*writes, read), key=key)))
+    return max(candidates, key=lambda each: each[0])[1] if candidates else None
 
 
 def _scanned(step: Any, keys: Iterable[Value]) -> Iterator[tuple[Value, Value, Value]]:
-    """If the step is a scan of a range of numbers, its reads of these keys."""
+    """If the step scans an integer range, yield a read step for each of the `keys` in that range."""
     match step:
         case ("scan", (int(low), int(high)), tuple(rows)):
             yield from (("r", key, dict(rows).get(key)) for key in keys if isinstance(key, int) and low <= key < high)
 
 
 def _write(transaction: Operation, key: Value) -> Operation | None:
-    """What a transaction did last to a key, by itself."""
-    writes = [(f, it) for f, other, it in _steps(transaction.input) if f != "r" and other == key]
+    """Return a transaction's last write to a key as a separate operation, if there is one."""
+    writes = [(f, value) for f, step_key, value in _steps(transaction.input) if f != "r" and step_key == key]
     if not writes:
         return None
-    f, it = writes[-1]
-    return replace(transaction, f="write" if f in ("w", "w-if-empty") else f, key=key, input=it, output=None)
+    f, value = writes[-1]
+    return replace(transaction, f="write" if f in ("w", "w-if-empty") else f, key=key, input=value, output=None)
 
 
 def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:
@@ -117,10 +132,10 @@ def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:
 
 
 def _writer(read: Operation, history: History) -> Operation | None:
-    """The last operation that wrote what was read; None for what nobody wrote."""
-    there = (each for each in history.operations if each.key == read.key and each.f not in READS)
+    """Return the last operation that wrote the value of `read` (a delete, for null), or None if there is none."""
+    updates = (each for each in history.operations if each.key == read.key and each.f not in READS)
     if read.output is None:
-        writers = (each for each in there if each.f == "delete")
+        writers = (each for each in updates if each.f == "delete")
     else:
-        writers = (each for each in there if written(each) == read.output)
+        writers = (each for each in updates if written(each) == read.output)
     return max(writers, key=lambda operation: operation.invoked, default=None)

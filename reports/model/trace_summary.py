@@ -15,7 +15,7 @@ MOST_ROWS: Final = 14
 class KeyEventRow(msgspec.Struct, frozen=True, kw_only=True):
     """The row of one key event, at a time (nanoseconds) and a node. Releases up to 0.7 stored only a sentence.
 
-    `position` is the event's id in the trace, and `faults` has the unit of its fault. `repeats` is the index of an
+    `position` is the event's id in the trace, and `faults` has the id of its fault. `repeats` is the index of an
     operation that takes effect again here.
     """
 
@@ -81,19 +81,24 @@ class Event(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ValueFlow(msgspec.Struct, frozen=True):
-    """The way of a value through transfers and files, with a line for each server."""
+    """The path of a value through transfers and files, with a line for each server."""
 
     heading: str
     lines: tuple[str, ...]
 
 
 class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
-    """The best key events of a failure in order, and the labelled `conclusions`. `note` has these as one text.
+    """The key events and conclusions of a failure.
 
-    `lost` is the time of the point of no return, and `needs` has the units of the required faults. `events` are key
-    events in detail, and `look_at` has the positions of those to read first. The first of them that is not in `raised`
-    has produced the failure; only releases up to 0.7 fill `raised`. `states` are the variables of the servers at the
-    end of a stall.
+    Attributes:
+        sentences: The most important key events, in order.
+        note: The labelled `conclusions` as one string.
+        lost: The time of the point of no return.
+        events: Key events in detail.
+        look_at: The positions of the events to read first. The first one that is not in `raised` produced the failure.
+            Only releases up to 0.7 fill `raised`.
+        needs: The ids of the required faults.
+        states: The servers' variables at the end of a liveness failure.
     """
 
     sentences: tuple[KeyEventRow, ...]
@@ -124,15 +129,15 @@ class TraceSummary(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def turning(self) -> int:
-        """The number of the sentence after which the run was lost, counted from 1; 0 if that is not known."""
+        """The 1-based position in `sentences` of the point of no return, or 0 if it is unknown."""
         if self.lost is None:
             return 0
         time = min((each.time for each in self.sentences if each.time >= self.lost), default=self.lost)
         number = sum(each.time <= time for each in self.sentences)
-        return number if 1 < number < len(self.sentences) else 0  # The first and the last step turn nothing.
+        return number if 1 < number < len(self.sentences) else 0  # The first or last event would not be informative.
 
 
 def _stored_row(step: KeyEventRow, *, is_minor: bool) -> TableRow:
-    place, label, detail, effect = step.as_row
-    cells = Cells(place, label, note=detail, effects=(effect,) if effect else ())
+    nodes, label, detail, effect = step.as_row
+    cells = Cells(nodes, label, note=detail, effects=(effect,) if effect else ())
     return TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor)

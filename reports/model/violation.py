@@ -31,7 +31,7 @@ from .failure import Failure, Graded, failure_of, first_sign
 from .record import Crash, Finding, RunRecord
 
 HANDOUT: Final = "handout"
-"""The name of the invariant under which a run records a demand of a lab case that was not met."""
+"""The invariant name under which a run records an unmet requirement of a lab case."""
 
 _STORED_RESPONSES: Final = {
     OK: "done",
@@ -43,7 +43,7 @@ _STORED_RESPONSES: Final = {
 
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
-    """One thing that was wrong; docs/reference/results.md describes the fields."""
+    """A reported failure. docs/reference/results.md describes the fields."""
 
     kind: str
     found_by: str
@@ -65,7 +65,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def title(self) -> str:
-        """The sentence for a reader who has seen nothing else: without times, and a cycle is called one."""
+        """A self-contained version of `sentence`, without times."""
         return self.summary or legacy.violation_title(self.sentence)
 
     @property
@@ -80,7 +80,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def mismatch(self) -> str:
-        """For example `expected 1, got null`. It is "" for a conditional write, whose result says little by itself."""
+        """For example `expected 1, got null`. It is "" if the allowed results are unknown, or are only booleans."""
         has_values = set(self.allowed) - {"true", "false"}
         return f"expected {either(self.allowed)}, got {self.response}" if has_values else ""
 
@@ -101,12 +101,12 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
             return "failed lab case"
         if self.kind not in ("invariant", "check", "checker"):
             return anomaly_name(self.kind)
-        is_phrase = " " in self.found_by  # as the message of an assertion is
+        is_phrase = " " in self.found_by  # For example, an assertion's message.
         return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
 
 
 def violation_of(run: Graded) -> Violation | None:
-    """The failure of the run in words; None unless the run is invalid or crashed."""
+    """Describe the run's failure. Return None unless the run is invalid or crashed."""
     failure, sign = failure_of(run), first_sign(run)
     if failure is None or sign is None:
         return None
@@ -145,27 +145,27 @@ def _of_crash(crash: Crash) -> Violation:
 
 def _proven(verdict: Verdict, run: Graded) -> Violation:
     evidence = verdict.evidence[0]
-    (words,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
-    sentence, *lines = words.lines()
+    (explanation,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
+    sentence, *lines = explanation.lines()
     violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
-    rows = enumerate(words.rows, len(lines) - bool(words.faults) - len(words.rows))
-    crux = tuple(place for place, row in rows if row.index in (violation.operation, violation.contradicts))
-    return msgspec.structs.replace(violation, crux=crux, summary=words.title or sentence)
+    rows = enumerate(explanation.rows, len(lines) - bool(explanation.faults) - len(explanation.rows))
+    crux = tuple(line_index for line_index, row in rows if row.index in (violation.operation, violation.contradicts))
+    return msgspec.structs.replace(violation, crux=crux, summary=explanation.title or sentence)
 
 
 def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
-    """The finding of a checker that gives no evidence, with the operations that it has `named`."""
+    """Describe a verdict without a counterexample. `named` has the operations that it mentions, if any."""
     if named is None:
         return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason, summary=verdict.reason)
-    wrong = next(each for each in named.operations if each.index == named.culprit)
-    client = client_names(history.operations, history.labels)[wrong.process]
-    asked = f"{client}'s {truncate_text(keyed_request(wrong), 30)} returned {_answer(wrong)}"
+    culprit = next(each for each in named.operations if each.index == named.culprit)
+    client = client_names(history.operations, history.labels)[culprit.process]
+    description = f"{client}'s {truncate_text(keyed_request(culprit), 30)} returned {_answer(culprit)}"
     finding = verdict.details.get("first_finding") or verdict.reason
-    return _wrong_answer(verdict, named, "checker", f"{asked} ({finding})")
+    return _wrong_answer(verdict, named, "checker", f"{description} ({finding})")
 
 
 def _unkept_promise(record: RunRecord) -> str:
-    """The promise of liveness that the system broke, as a verb phrase."""
+    """Return the liveness guarantee that the system violated, as a verb phrase."""
     since = record.liveness.since or 0
     if any(each.stopped is None or each.stopped > since for each in record.absences(record.effects)):
         return "stay available during an outage that it must tolerate"
@@ -173,16 +173,16 @@ def _unkept_promise(record: RunRecord) -> str:
 
 
 def _answer(operation: Operation) -> str:
-    """The answer, or the length of a list that is too long to show."""
-    said = format_response(operation, 200)
-    is_long = len(said) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
+    """Format the response. For a list that is too long to show, give only its length."""
+    text = format_response(operation, 200)
+    is_long = len(text) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
     return (
-        f"a list of {pluralize(len(cast(Sized, operation.output)), 'element')}" if is_long else truncate_text(said, 40)
+        f"a list of {pluralize(len(cast(Sized, operation.output)), 'element')}" if is_long else truncate_text(text, 40)
     )
 
 
 def _value_after(operation: Operation) -> str | None:
-    """The value that the operation wrote or read, in the notation of `Evidence.answers`."""
+    """Return the value that the operation wrote or read, in the notation of `Evidence.answers`."""
     known = left(operation) or observed_value(operation)
     return None if known is None else format_value(known.value)
 

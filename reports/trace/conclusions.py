@@ -1,4 +1,4 @@
-"""Adds labelled conclusions to a trace, and makes key events of the events that they name."""
+"""Adds labelled conclusions to a trace, and marks the events that they refer to as key events."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -17,7 +17,7 @@ from .index import Index
 from .key_events import with_keys, with_ranked_faults
 
 FEW_FAULTS: Final = 2
-"""More required faults than these would leave no room for other rows if they were all essential."""
+"""Up to this many required faults are ranked as essential. More would crowd out the other rows."""
 
 
 def with_field(trace: Trace, field: Field) -> Trace:
@@ -34,9 +34,9 @@ def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "
 
 
 def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int) -> Trace:
-    """For a run from which shrinking could remove no fault.
+    """Mark the faults up to the failure as required, for a run from which shrinking could remove none.
 
-    Shrinking keeps a fault after the failure if the failure gets another name without it, but that fault is no cause.
+    Shrinking keeps a later fault if removing it changes the failure's name, but such a fault is not a cause.
     """
     required = [effect for effect in effects if effect.started is not None and effect.started <= failed_at]
     trace = with_required_faults(trace, sorted(required, key=lambda effect: effect.started or 0))
@@ -44,17 +44,17 @@ def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int)
 
 
 def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operation]) -> Trace:
-    """Names an operation that was executed twice: the write that the failing operation saw, else the latest."""
-    concerned = [
+    """Report an operation that took effect twice: the write that the failing operation saw, or else the latest."""
+    candidates = [
         each for each in operations if not trace.keys or each.key is None or format_key(each.key) in trace.keys
     ]
     failure = index.by_id[trace.failure]
     outputs = [each.output for each in operations if each.index == failure.operation and each.output is not None]
-    observed = {each.index for each in concerned if each.input in outputs}
-    found = next(executed_twice(index, concerned, failure, preferred=observed), None)
-    if found is None:
+    observed = {each.index for each in candidates if each.input in outputs}
+    duplicate = next(executed_twice(index, candidates, failure, preferred=observed), None)
+    if duplicate is None:
         return trace
-    operation, first, second = found
+    operation, first, second = duplicate
     invocation = index.invocations[operation]
     times = " and ".join(milliseconds(event.time - trace.origin) for event in (first, second))
     trace = with_field(

@@ -20,13 +20,13 @@ from ..formatting.text import format_key
 from .index import Index
 
 MOST: Final = 200
-"""The number of operations before the failure that are examined."""
+"""The maximum number of writes before the failure that are examined."""
 
 
 def executed_twice(
     index: Index, operations: Sequence[Operation], last: Event, preferred: Container[int] = ()
 ) -> Iterator[tuple[int, Event, Event]]:
-    """Each such operation up to the event `last`, with the events of its first and second execution.
+    """Yield `(operation index, first execution, second execution)` for each duplicate up to the event `last`.
 
     The `preferred` operations come first. Otherwise the latest comes first.
     """
@@ -39,7 +39,7 @@ def executed_twice(
             continue
         effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
         pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server], operation)]
-        pairs += _appended_again([effect for found in effects.values() for effect in found], operation, writes)
+        pairs += _appended_again([effect for on_server in effects.values() for effect in on_server], operation, writes)
         if pairs:
             yield operation.index, *min(pairs, key=lambda pair: pair[1].id)
 
@@ -47,10 +47,11 @@ def executed_twice(
 def _effects(
     index: Index, server: str, operation: Operation, writes: Sequence[Operation], last: Event
 ) -> Iterator[tuple[Event, Change]]:
-    """The changes in a server's memory that the operation has made."""
+    """Yield the changes that the operation made to a server's memory."""
     requests = {each.id for each in index.requests(operation.index) if operation.f != "swap"}
     for event in index.at(server, index.invocations[operation.index].id, last.id):
-        # A mapping that appears as a whole is a transfer of state, and a restart recovers earlier effects.
+        # A restart only recovers earlier effects. Changes are not split by field, because a mapping that appears as a
+        # whole is a state transfer.
         if event.kind == "start":
             continue
         for change in event.changes:
@@ -76,13 +77,13 @@ def _rolls_back(event: Event, effect: Change) -> bool:
 def _on_one_server(
     index: Index, effects: Sequence[tuple[Event, Change]], operation: Operation
 ) -> Iterator[tuple[Event, Event]]:
-    """A server may redo what it has lost, so the first effect must not have been undone in between."""
+    """Yield pairs of repeated effects. The first must not have been undone, because a server may redo lost work."""
     earlier: dict[tuple[str, ...], tuple[Event, Change]] = {}
     for event, change in effects:
         if change.path in earlier:
-            first, its_change = earlier[change.path]
+            first, first_change = earlier[change.path]
             is_relative = change.action == "set" and operation.f not in WRITERS
-            is_reverted = is_relative and change.before == its_change.before
+            is_reverted = is_relative and change.before == first_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
             is_other_step = operation.f == "txn" and first.message != event.message
             if not is_reverted and not is_other_step and not any(_loses(each, change.path) for each in between):
@@ -98,7 +99,7 @@ def _loses(event: Event, path: tuple[str, ...]) -> bool:
 def _appended_again(
     effects: Sequence[tuple[Event, Change]], operation: Operation, writes: Sequence[Operation]
 ) -> Iterator[tuple[Event, Event]]:
-    """A unique piece that is appended to a text that has it already. Another server may have appended it first."""
+    """Find a unique piece being appended to a string that already has it, even if another server appended it first."""
     piece = operation.input
     if operation.f != "append" or not isinstance(piece, str):
         return
@@ -111,14 +112,14 @@ def _appended_again(
 
 
 def _is_effect(change: Change, operation: Operation) -> bool:
-    """Whether the change is exactly what the operation does to one of its keys."""
+    """Return whether the change matches the operation's effect on one of its keys."""
     before, after = change.before, change.after
     for key, value in _writes(operation):
         if after is UNSET or (key is not None and not has_key(change.path[-2:], [format_key(key)])):
             continue
         if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
             is_effect = after == f"{before or ''}{value}"
-        elif operation.f == "txn":  # A store of versions wraps the value.
+        elif operation.f == "txn":  # A multi-version store wraps the value.
             is_effect = _is_at(change, key) and words_in(value) <= words_in(after)
         elif change.action == "append" or (before is UNSET and after == [value]):
             is_effect = after == [value]
@@ -138,13 +139,13 @@ def _is_at(change: Change, key: Value) -> bool:
 
 
 def _moves_value(change: Change, writes: Sequence[Operation]) -> bool:
-    """Whether the change puts or removes a value that a client wrote. A lock on the same key does not."""
+    """Return whether the change stores or removes a value that a client wrote. A lock on the same key does not."""
     values = (value for each in writes for _, value in _writes(each) if value is not None)
     return any(value in (change.before, change.after) for value in values)
 
 
 def _may_cause(change: Change, operation: Operation) -> bool:
-    """Whether another operation may be the cause of the change, alone or applied together with others."""
+    """Return whether the operation may have caused the change, alone or in a batch with others."""
     if operation.f in ("add", "transfer") and change.action != "append":
         return any(key is None or _is_at(change, key) for key, _ in _writes(operation))
     if operation.f == "append" and isinstance(change.after, str) and isinstance(operation.input, str):
@@ -153,7 +154,7 @@ def _may_cause(change: Change, operation: Operation) -> bool:
 
 
 def _writes(operation: Operation) -> list[tuple[Value, Json]]:
-    """The keys that the operation changes, each with the encoded value that it writes or adds."""
+    """Return the keys that the operation changes, each with the encoded value that it writes or adds."""
     parts = operation.input if isinstance(operation.input, tuple) else ()
     rows = [part for part in parts if isinstance(part, tuple)]
     match operation.f, parts:

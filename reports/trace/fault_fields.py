@@ -13,7 +13,7 @@ MOST_LISTED: Final = 4
 
 
 def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required faults") -> Field:
-    """For example `Required faults: partition at 72.0 ms, kill at 130.5 ms`. Of many faults, it lists the last ones."""
+    """Return a field such as `Required faults: partition at 72.0 ms, kill at 130.5 ms`, listing the last faults."""
     in_order = sorted(effects, key=lambda effect: effect.started or 0)
     names = [f"{fault_name(effect.family)} at {milliseconds((effect.started or 0) - origin)} ms" for effect in in_order]
     earlier = [f"{len(names) - MOST_LISTED} earlier"] if len(names) > MOST_LISTED else []

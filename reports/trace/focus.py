@@ -1,4 +1,7 @@
-"""The operations and the keys that a failure is about. The selection of key events starts from them."""
+"""Finds the operations and keys that a failure concerns. The selection of key events starts from them.
+
+A *stall* is a liveness failure: the system stops serving requests.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -40,7 +43,7 @@ class Focus:
     last_success: int = 0
     """In a stall, when an operation on the same key last succeeded. The system may have been stuck since then."""
     blocking_faults: frozenset[int] = frozenset()
-    """The units of the faults that have had an effect, and can drop or hold a message."""
+    """The ids of the faults that had an effect, and can drop or hold a message."""
 
     @property
     def operations(self) -> tuple[Operation, ...]:
@@ -48,7 +51,7 @@ class Focus:
 
 
 def focus_of(run: CheckedRun) -> Focus:
-    """The focus of a failed run."""
+    """Return the focus of a run, which must have failed."""
     blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in _BLOCKING)
     return replace(_of_failure(run), blocking_faults=blocking)
 
@@ -98,11 +101,15 @@ def _of_failure(run: CheckedRun) -> Focus:
         return Focus(time=failure.time, source=source)
 
     by_index = {operation.index: operation for operation in operations}
-    shown = {each.index: by_index[each.index] for each in failure.evidence.operations if each.index in by_index}
+    counterexample = {
+        each.index: by_index[each.index] for each in failure.evidence.operations if each.index in by_index
+    }
     culprit = by_index.get(failure.evidence.culprit)
-    contradicted = [each for each in shown.values() if run.violation and each.index == run.violation.contradicts]
+    contradicted = [
+        each for each in counterexample.values() if run.violation and each.index == run.violation.contradicts
+    ]
     conflicting = {each.index: each for each in (*contradicted, *_writers(run, [culprit, *contradicted]))}
-    others = [each for each in shown.values() if each is not culprit and each.index not in conflicting]
+    others = [each for each in counterexample.values() if each is not culprit and each.index not in conflicting]
     key = (one_key_of(failure.evidence) or failure.evidence).key
     return Focus(
         time=failure.time,
@@ -115,7 +122,7 @@ def _of_failure(run: CheckedRun) -> Focus:
 
 
 def _writers(run: CheckedRun, reads: list[Operation | None]) -> Iterator[Operation]:
-    """For each read, the last operation that wrote its result, or a part of it."""
+    """For each read, yield the last operation that wrote all or part of its result."""
     for read in (each for each in reads if each is not None and each.output is not None):
         if isinstance(read.output, tuple) and read.key is None:  # A set has the elements of many writes.
             continue

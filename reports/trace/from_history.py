@@ -11,11 +11,11 @@ from .summarize import summarize_trace
 
 
 def trace_of_history(run: CheckedRun) -> Trace:
-    """A run that did not fail has no key events."""
+    """Build the trace. A run that did not fail has no key events."""
     observed = ExternalTimeline(run, injected_faults(run.history, run.record.effects))
     return TraceBuilder(observed, Highlights(list(failure_events(observed)))).trace()
 
 
 def story_of_history(run: CheckedRun) -> TraceSummary | None:
-    """The key events of a failure, for a run that is shown without a stored trace."""
+    """Summarize the failure of a run that has no stored trace. Return None if the run did not fail."""
     return summarize_trace(trace_of_history(run), types={}) if run.violation else None

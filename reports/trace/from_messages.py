@@ -18,31 +18,31 @@ from .history_events import completion_event, crash_event, invocation_event, nem
 from .index import with_handlers
 
 MOST_MESSAGES: Final = 5_000
-"""The number of messages up to the failure that the trace has."""
+"""The maximum number of messages up to the failure that the trace includes."""
 
 Order = tuple[int, int, int]
 """The time, the line of the nearest message, and the order among the events of that line."""
 
 
 def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: CheckedRun, keys: Mapping[str, Value]) -> Trace:
-    """The trace without key events. `keys` has the history's key for each number that stands for it in messages."""
+    """Build the trace, without key events. `keys` maps the numeric keys in messages to the history's keys."""
     times = sorted(message["time"] for message in messages)
     last = bisect_right(times, run.violated_at or times[-1])
     start = times[last - MOST_MESSAGES] if last > MOST_MESSAGES else 0
     end = times[last + MOST_MESSAGES // 10] if last + MOST_MESSAGES // 10 < len(times) else float("inf")
     ordered = sorted([*_history_events(messages, run), *_message_events(messages)], key=lambda pair: pair[0])
-    kept = [
+    events = [
         replace(event, id=id)
         for id, (_, event) in enumerate(ordered)
         if start <= event.time <= end or (event.position is None and event.kind != "log")
     ]
-    inside = [event.id for event in kept if start <= event.time <= end]
-    clients = {event.node for event in kept if event.kind == "invoke"}
-    names = sorted({event.node for event in kept} - {""}, key=lambda node: (node not in clients, len(node), node))
+    inside = [event.id for event in events if start <= event.time <= end]
+    clients = {event.node for event in events if event.kind == "invoke"}
+    names = sorted({event.node for event in events} - {""}, key=lambda node: (node not in clients, len(node), node))
     return Trace(
         format=FORMAT,
         nodes=tuple(Node(node, "client" if node in clients else "server") for node in names),
-        events=tuple(with_handlers(_with_messages(kept, messages, keys))),
+        events=tuple(with_handlers(_with_messages(events, messages, keys))),
         total=len(ordered),
         origin=run.record.started_at,
         windows=(Window(inside[0], inside[-1]),),
@@ -82,7 +82,7 @@ def _message_events(messages: Sequence[Mapping[str, Any]]) -> Iterator[tuple[Ord
 def _with_messages(
     events: Sequence[Event], messages: Sequence[Mapping[str, Any]], keys: Mapping[str, Value]
 ) -> Iterator[Event]:
-    """Adds the contents. The cause of a receipt is its send, and that of a reply is the request that it names."""
+    """Add message contents and causes. A receipt's cause is its send, and a reply's cause is its request."""
     sends = {event.position: event.id for event in events if event.kind == "send"}
     receipts = {event.position: (event.id,) for event in events if event.sender}
     requests: dict[tuple[str, str, str], int] = {}

@@ -1,4 +1,4 @@
-"""The trace of a failed run of external programs, of an application, or in real time."""
+"""Builds the trace of a failed run that used external programs, an application, or real time."""
 
 from typing import Final, NamedTuple
 
@@ -36,8 +36,8 @@ def trace_of_programs(observed: ExternalTimeline, links: CutLinks, *, is_applica
     highlights, trails = _highlights(observed, links, is_application)
     builder = TraceBuilder(observed, highlights)
     trace = builder.trace()
-    story = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
-    return Explained(trace, replace(story, trails=trails), tuple(builder.excerpt()))
+    summary = summarize_trace(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
+    return Explained(trace, replace(summary, trails=trails), tuple(builder.excerpt()))
 
 
 def _highlights(

@@ -40,14 +40,14 @@ from .sources import Sources
 from .steps import ABSENT, HANDLED, FileWrite, RecordedSteps, Step
 
 MOST_OPERATIONS: Final = 2_000
-"""Of a longer history, the trace has only the operations within its windows."""
+"""For a longer history, the trace includes only the operations within its windows."""
 
 _FAULT_EFFECTS: Final = ("kill", "pause", "resume", "start", "clock")
 _time: Final = attrgetter("time")
 
 
 def trace_of_steps(observed: RecordedSteps, run: CheckedRun, groups: Mapping[str, str]) -> Trace:
-    """The trace without key events and conclusions. `groups` has the group of each server."""
+    """Build the trace, without key events and conclusions. `groups` maps each server to its replica group."""
     return _Builder(observed, run, groups).trace()
 
 
@@ -96,12 +96,14 @@ class _Builder:
     def _windows(self, events: Sequence[Event]) -> Iterator[Window]:
         for (start, end), states in self._observed.snapshots.items():
             inside = events[bisect_left(events, start, key=_time) : bisect_right(events, end, key=_time)]
-            snapshots = {node: {"memory": encode(it.memory), "disk": encode(it.disk)} for node, it in states.items()}
+            snapshots = {
+                node: {"memory": encode(state.memory), "disk": encode(state.disk)} for node, state in states.items()
+            }
             if inside:
                 yield Window(inside[0].id, inside[-1].id, snapshots)
 
     def _other_events(self) -> Iterator[tuple[int, Event]]:
-        """The events that the event log lacks, each with the number of steps before it."""
+        """Yield the events that the event log lacks, each with the number of steps before it."""
         record, positions = self._run.record, self._observed.positions
         for finding in record.findings:
             yield positions.get(("invariant", finding.monitor), self._after(finding.time)), finding_event(finding)
@@ -126,7 +128,7 @@ class _Builder:
             yield len(self._steps), Event(id=0, time=record.ended_at, kind="violation", text=text)
 
     def _timeouts(self) -> Iterator[tuple[int, Event]]:
-        """The operations that the runner gave up. It then restarts the client."""
+        """Yield completions for the operations that timed out. The runner restarts the client after a timeout."""
         clients = {step.subject.operation: step.node for step in self._steps if isinstance(step.subject, Invocation)}
         completed = {_operation_of(step) for step in self._steps if step.kind == "complete"}
         for index, operation in self._operations.items():
@@ -236,7 +238,7 @@ class _Builder:
 
 
 def _operation_of(step: Step) -> int:
-    """The number of the operation that a step invokes or completes. It is negative for all other steps."""
+    """Return the index of the operation that a step invokes or completes, or a negative number for other steps."""
     match step.kind, step.subject:
         case ("invoke", Invocation(operation=number)) | ("complete", (int(number), *_)):
             return number
@@ -266,7 +268,7 @@ def _file_names(files: Sequence[FileWrite]) -> str:
 
 
 def _with_faults(events: Sequence[Event]) -> Iterator[Event]:
-    """The events, in which each kill, pause, restart and resumption has the number of its fault."""
+    """Yield the events, adding the fault id to each kill, pause, restart and resumption."""
     faults: dict[str, Event] = {}
     stopped_by: dict[str, int | None] = {}
     for event in events:

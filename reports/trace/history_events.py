@@ -1,4 +1,4 @@
-"""Events for what every mode records: operations, faults, violations and crashes. The caller sets their ids."""
+"""Builds the events that every mode has: operations, faults, violations and crashes. The caller sets their ids."""
 
 from typing import Final
 
@@ -29,7 +29,7 @@ def invocation_event(operation: Operation, client: str, server: str = "") -> Eve
 
 
 def completion_event(run: CheckedRun, operation: Operation, client: str, server: str = "") -> Event:
-    """The end of an operation that has a `completed` time."""
+    """Build the completion event of an operation, which must have a `completed` time."""
     assert operation.completed is not None
     return Event(
         id=0,
@@ -48,7 +48,7 @@ def response_text(run: CheckedRun, operation: Operation) -> str:
 
 
 def nemesis_event(event: NemesisEvent) -> Event:
-    """The start or the end of a fault, or the loss of a machine. For a crash, use `crash_event`."""
+    """Build the event for a fault's start or end, or for a lost machine. For a crash, use `crash_event`."""
     fault = fault_text(event.fault or event.what, event.detail or ", ".join(event.targets))
     return Event(
         id=0,

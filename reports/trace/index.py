@@ -28,45 +28,45 @@ class Index:
             self._at[event.node].append(event)
 
     def at(self, node: str, first: int, last: int) -> Sequence[Event]:
-        """The events of a node with ids from `first` to `last`."""
+        """Return a node's events with ids from `first` to `last`, inclusive."""
         events = self._at[node]
         return events[bisect_left(events, first, key=_id) : bisect_right(events, last, key=_id)]
 
     def handler_before(self, event: Event) -> Event | None:
-        """The last event that the same node handled before this one."""
+        """Return the last event that the same node handled before this one."""
         return next((each for each in reversed(self.at(event.node, 0, event.id - 1)) if each.kind in HANDLED), None)
 
     def causes(self, event: Event) -> Iterator[Event]:
-        """The chain of messages and timers behind an event, latest first, up to a periodic timer."""
+        """Yield the messages and timers that led to an event, latest first. Stop at a periodic timer."""
         while (cause := self.by_id.get(event.cause)) is not None:
             if event.kind == "timer" and (cause.kind == "start" or cause.text == event.text):
                 return
             yield (event := cause)
 
     def receipts(self, event: Event) -> list[Event]:
-        """The events that delivered, dropped or held the messages of an event."""
+        """Return the events that delivered, dropped or held the messages of an event."""
         return [self.by_id[id] for send in event.sends for id in send.receipts if id in self.by_id]
 
     def during(self, operation: int) -> Sequence[Event]:
-        """The events of the operation's client while the operation was open."""
+        """Return the events of the operation's client while the operation was open."""
         invocation = self.invocations.get(operation)
         if invocation is None:
             return ()
         return self.at(invocation.node, invocation.id, self.completions.get(operation, self.trace.events[-1]).id)
 
     def requests(self, operation: int) -> list[Event]:
-        """The receipts of the messages that the operation's client sent for it, in order."""
+        """Return the receipts of the messages that the client sent during the operation, in order."""
         receipts = (receipt for event in self.during(operation) for receipt in self.receipts(event))
         return sorted(filter(has_content, receipts), key=_id)
 
 
 def has_content(event: Event) -> bool:
-    """Whether the event has a message that a program sent. A simulated kernel also sends TCP segments without data."""
+    """Return whether the event has a program's message, and not an empty TCP segment from the simulated kernel."""
     return event.message is not None and bool(event.message.data or not event.message.connection)
 
 
 def with_handlers(events: Iterable[Event]) -> Iterator[Event]:
-    """The cause of a completion, a violation, a crash or a log line is what its node has handled at that instant."""
+    """Set the cause of each completion, violation, crash and log line to its node's handler at the same instant."""
     handled: dict[str, Event] = {}
     for event in events:
         if event.kind in HANDLED:

@@ -1,4 +1,8 @@
-"""Selects the key events of a trace without knowing the protocol. The rules choose rows; they never add a claim."""
+"""Selects the key events of a trace without knowing the protocol. The rules choose rows; they never add a claim.
+
+A lower *rank* is more important, so `rank + 1` demotes an event. The *culprit* is the operation that shows the failure,
+and a *stall* is a liveness failure (see `focus.py`).
+"""
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from itertools import islice, takewhile
@@ -30,18 +34,18 @@ from .index import Index, has_content
 from .liveness_events import stall_events
 
 LAST: Final = 3
-"""How many of the latest events of one sort are selected, such as the writers of the key on one server."""
+"""The number of recent events to select per category, such as the writers of the key on one server."""
 
 MOST_FAULTS: Final = 6
 
 
 def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]] = ()) -> Trace:
-    """The trace with its failure, its key events and `look_at`. `shard_paths` lead to the shards of the keys."""
+    """Mark the trace's failure, key events and `look_at`. `shard_paths` are the state paths of the keys' shards."""
     return _Selection(index, focus, shard_paths).trace()
 
 
 def with_ranked_faults(trace: Trace, units: Collection[int], key: KeyEventReason) -> Trace:
-    """The trace in which the starts and ends of these faults, up to the failure, are key events of this kind."""
+    """Mark the starts and ends of the faults with these ids as key events, up to the last existing key event."""
     last = max((event.id for event in trace.key_events), default=0)
     events = [event for event in trace.events if event.id <= last and (event.fault in units or event.kind == "heal")]
     return with_keys(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
@@ -122,18 +126,18 @@ class _Selection:
 
     def _failure_event(self) -> Event:
         index, focus, source = self._index, self._focus, self._focus.source
-        found: Event | None = None
+        event: Event | None = None
         if source is not None:
-            wanted = "crash" if isinstance(source, Crash) else "violation", source.node, source.time
-            found = next((each for each in index.trace.events if (each.kind, each.node, each.time) == wanted), None)
+            identity = "crash" if isinstance(source, Crash) else "violation", source.node, source.time
+            event = next((each for each in index.trace.events if (each.kind, each.node, each.time) == identity), None)
         elif focus.stalled_since is not None:
-            found = next((each for each in reversed(index.trace.events) if each.kind == "violation"), None)
+            event = next((each for each in reversed(index.trace.events) if each.kind == "violation"), None)
         elif focus.culprit is not None:
-            found = index.completions.get(focus.culprit.index) or index.invocations.get(focus.culprit.index)
-        return found or index.trace.events[-1]
+            event = index.completions.get(focus.culprit.index) or index.invocations.get(focus.culprit.index)
+        return event or index.trace.events[-1]
 
     def _select_operation(self, operation: Operation, rank: int) -> Event | None:
-        """An operation with its requests and the path of its response. Returns the server's event that responded."""
+        """Select an operation, its requests and the path of its response. Return the server event that responded."""
         index = self._index
         invocation, completion = index.invocations.get(operation.index), index.completions.get(operation.index)
         received = [event for event in index.during(operation.index) if event.sender and has_content(event)]
@@ -154,9 +158,9 @@ class _Selection:
         if outcome is invocation or not replies:
             return None
 
-        # A client that asks a quorum makes its result from the last reply of each server.
-        alike = [reply for reply in replies if _type(reply) == _type(replies[-1])]
-        quorum = _last_of_each([each for each in alike if self._asking(each) is self._asking(replies[-1])], _link)
+        # A quorum client computes its result from the last reply of each server.
+        same_type = [reply for reply in replies if _type(reply) == _type(replies[-1])]
+        quorum = _last_of_each([each for each in same_type if self._asking(each) is self._asking(replies[-1])], _link)
         self._add(quorum, rank + 1 if quorum[1:] else CONTEXT, "response in the counterexample")
         causes = islice(index.causes(replies[-1]), 2 * LAST)
         path = filter(has_content, takewhile(lambda event: event.node in index.servers, causes))
@@ -179,7 +183,7 @@ class _Selection:
         return completion if has_response else self._index.invocations.get(operation.index)
 
     def _select_traffic(self, response: Event, rank: int) -> None:
-        """Where no handler is known: the node's last message from each peer, and its last lost message to each."""
+        """Select the node's last message from each peer, and its last dropped one to each, when no handler is known."""
         index = self._index
         traffic = index.at(response.node, response.cause or response.id, response.id)
         received = [event for event in traffic if event.kind == "deliver" and event.sender in index.servers]
@@ -189,7 +193,7 @@ class _Selection:
         self._add(_last_of_each(lost, _link), rank, "sent between a request and its response, and dropped")
 
     def _asking(self, reply: Event) -> Event:
-        """The client's event that sent the request behind a reply; the reply itself if there is none nearby."""
+        """Return the client event that sent the reply's request, or the reply itself if none is within two hops."""
         return next((cause for cause in islice(self._index.causes(reply), 2) if cause.node == reply.node), reply)
 
     def _stall_start(self) -> Event | None:
@@ -210,7 +214,7 @@ class _Selection:
         self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last), None)
 
     def _select_violations(self) -> None:
-        """The failure and the first broken invariant, the handlers before them, and what led to these."""
+        """Select the failure and the first broken invariant, the handlers before them, and the handlers' causes."""
         index = self._index
         violations = [event for event in self._events if event.kind in ("violation", "crash")]
         self._add(violations[:LAST], RELEVANT, "violation")
@@ -233,7 +237,7 @@ class _Selection:
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
 
     def _select_ignored_messages(self, node: str) -> None:
-        """The last message of each type that the node has received from a server, but has never acted on."""
+        """Select the last message of each type that the node received from a server but never acted on."""
         received = [event for event in self._index.at(node, 0, self._last) if event.kind == "deliver" and event.code]
         effective = {_type(event) for event in received if not _is_missed(event)}
         ignored = [event for event in received if _type(event) not in effective and has_content(event)]
@@ -251,7 +255,7 @@ class _Selection:
         self._add([event for event in distinct if UNCAUGHT in event.details][-2:], IMPORTANT, "uncaught exception")
 
     def _select_writers(self, server: str, rank: int) -> None:
-        """The server's last changes of the key or of its shard, with their causes and their dropped messages."""
+        """Select the server's last changes of the key or its shard, with their causes and dropped messages."""
         handler = self._handler if self._is_responder(server) else None
         last = self._last if handler is None else handler.id
         events = [event for event in reversed(self._index.at(server, 0, last)) if not event.is_first_start]
@@ -269,7 +273,7 @@ class _Selection:
         keys = self._focus.keys
         if change.path in self._shard_paths or any(is_key(segment, keys) for segment in change.path[1:]):
             return True
-        # A name on disk often has a prefix, as in `value/x`. A number there is mostly a position in a log.
+        # A storage key often has a prefix, as in `value/x`. A number in it is usually a log index.
         if change.is_on_disk and has_key(change.path[1:], [key for key in keys if not key.isdigit()]):
             return True
         return _has_entry(change.before, keys) or _has_entry(change.after, keys)
@@ -278,7 +282,7 @@ class _Selection:
         return has_key(change.before, self._focus.keys) and not has_key(change.after, self._focus.keys)
 
     def _select_last_changes(self, server: str) -> None:
-        """The last change of each field. Of a subnode, such as a replicated log, only the last change of any."""
+        """Select the last change of each field. A subnode, such as a replicated log, counts as one field."""
         last: dict[object, Event] = {}
         for event in self._index.at(server, 0, self._last):
             if event.is_first_start:
@@ -289,13 +293,13 @@ class _Selection:
                     last[subnode if slash else change.variable] = event
         is_stall = self._focus.stalled_since is not None
         for event in _last_of_each(sorted(last.values(), key=lambda each: each.id), _behaviour)[-2 * LAST :]:
-            is_telling = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
-            self._add([event], RELEVANT if is_telling else CONTEXT, "last change of a field")
+            is_informative = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
+            self._add([event], RELEVANT if is_informative else CONTEXT, "last change of a field")
             if is_stall:
                 self._select_context(event, RELEVANT)
 
     def _select_context(self, event: Event, rank: int) -> None:
-        """The causes of a selected change, and those of its messages that were dropped or had no effect."""
+        """Select an event's causes, and its messages that were dropped or had no effect."""
         causes = (each for each in islice(self._index.causes(event), 2) if each.node in self._index.servers)
         self._add((each for each in causes if each.message is None or has_content(each)), rank + 2, "caused a change")
         missed = [each for each in self._index.receipts(event) if has_content(each) and _is_missed(each)]
@@ -306,12 +310,16 @@ class _Selection:
         self._add(_last_of_each(on_key or missed, _behaviour), max(rank, RELEVANT), reason)
 
     def _select_disk_losses(self, server: str) -> None:
-        """The last kill that lost writes, these writes, and the last deletions from the disk before the last kill."""
+        """Select the last kill that lost writes, the last write that it lost, and the last deletions from the disk."""
         events = self._index.at(server, 0, self._last)
         kills = [event for event in events if event.kind == "kill"]
         for kill in [kill for kill in kills if kill.changes or kill.files][-1:]:
             paths = {change.path for change in kill.changes}
-            writes = [each for each in events if each.id < kill.id and any(it.path in paths for it in each.changes)]
+            writes = [
+                each
+                for each in events
+                if each.id < kill.id and any(disk_change.path in paths for disk_change in each.changes)
+            ]
             unsynced = [each for each in writes if not each.synced and has_key(each.changes, self._focus.keys)]
             self._add([kill, *(unsynced or writes)[-1:]], IMPORTANT, "write that a kill lost")
         if kills:
@@ -325,16 +333,16 @@ class _Selection:
                 self._add([event], IMPORTANT if may_have_key else CONTEXT, "deleted or replaced data on disk")
 
     def _select_carriers(self, operation: Operation) -> None:
-        """For each server, the first message from a peer that has the written value, and the first lost one."""
+        """For each server, select the first delivered and the first lost peer message with the written value."""
         if written(operation) is None:
             return
-        wanted = words_in([encode(written(operation)), *self._focus.keys[:1]])
+        value_words = words_in([encode(written(operation)), *self._focus.keys[:1]])
         between_servers = (
             event
             for event in self._events
             if event.time >= operation.invoked and {event.sender, event.node} <= {*self._index.servers}
         )
-        carriers = [event for event in between_servers if wanted <= words_in([event.message, event.text])]
+        carriers = [event for event in between_servers if value_words <= words_in([event.message, event.text])]
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
             rank = IMPORTANT if self._is_responder(event.node) else CONTEXT if event.kind == "deliver" else RELEVANT
             self._add([event], rank, "first message with the written value")
@@ -362,7 +370,7 @@ class _Selection:
                 self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
 
     def _select_rival_elections(self) -> None:
-        """If two servers of a group sent the conflicting responses as leaders: the later of their elections."""
+        """If two leaders of one group sent the conflicting responses, select the later of their elections."""
         elections: dict[str, Event] = {}
         for response in self._responders:
             changes = [each for each in self._index.at(response.node, 0, response.id) if each.previous_role is not None]
@@ -371,7 +379,7 @@ class _Selection:
             self._add([max(elections.values(), key=lambda event: event.id)], ESSENTIAL, "leader change")
 
     def _select_handoffs(self, shard_path: tuple[str, ...]) -> None:
-        """The last messages that moved the key's shard between groups, and the events that sent them."""
+        """Select the last messages that moved the key's shard between groups, and the events that sent them."""
         groups, shard = self._groups, shard_path[-1].strip(".[]")
         received = (each for each in self._events if each.kind == "deliver" and each.changes)
         from_servers = (each for each in received if each.sender in groups and each.node in groups)
@@ -389,7 +397,7 @@ class _Selection:
             self._add(islice(self._index.causes(handoff), 1), rank + age + 1, "sent the key's shard")
 
     def _select_faults(self, involved: Collection[str]) -> None:
-        """The faults that may be behind the best events so far, and then the last faults at the involved nodes."""
+        """Select the faults that may have caused the top-ranked events, then the last faults on the involved nodes."""
         best = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
         of_faults = [each for each in self._events if each.fault is not None or each.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
@@ -406,7 +414,7 @@ class _Selection:
             self._add(events, CONTEXT, "fault")
 
     def _is_linked(self, event: Event, start: Event, fault_events: Sequence[Event]) -> bool:
-        """Whether the event is part of the fault, or a message that was lost while the fault could lose it."""
+        """Return whether the event is part of the fault, or is a message that the fault may have dropped or held."""
         if event.kind in ("drop", "hold") and start.fault in self._focus.blocking_faults:
             return event.node in start.targets and start.id < event.id < self._end_of(fault_events)
         return event.fault == start.fault
@@ -415,7 +423,10 @@ class _Selection:
         return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last
 
     def _look_at(self) -> tuple[int, ...]:
-        """The events behind the failure and the first broken invariant, then exceptions and the best state changes."""
+        """Return up to three events whose code to read first.
+
+        The handlers before the failure and the first broken invariant come first, then exceptions and state changes.
+        """
         selected = [self._index.by_id[id] for id in self._keys]
         candidates = [each for each in selected if each.code and each.node in self._index.servers]
         candidates = [each for each in candidates if each.errors or each.changes]
@@ -425,7 +436,7 @@ class _Selection:
 
 
 def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
-    """The start and the end of a fault. If it stops nodes, their own events stand for these."""
+    """Return the start and end of a fault. If it stops nodes, return their events, such as kill and restart."""
     own = [event for event in events if event.fault == unit and (unit is not None or event.kind == "fault")]
     if at_nodes := [event for event in own if event.node]:
         return at_nodes
@@ -435,8 +446,8 @@ def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
     return [*own, *islice(heals, 1)]
 
 
-def _last_of_each(events: Sequence[Event], sort: Callable[[Event], Hashable]) -> list[Event]:
-    return sorted({sort(event): event for event in events}.values(), key=lambda event: event.id)
+def _last_of_each(events: Sequence[Event], category: Callable[[Event], Hashable]) -> list[Event]:
+    return sorted({category(event): event for event in events}.values(), key=lambda event: event.id)
 
 
 def _link(event: Event) -> tuple[str, str]:
@@ -452,17 +463,17 @@ def _fields(event: Event) -> dict[str, Json]:
 
 
 def _has_shard(event: Event, shard: str) -> bool:
-    """Whether a message field such as `shard` or `shard_id` has this shard."""
+    """Return whether a message field such as `shard` or `shard_id` names this shard."""
     return any("shard" in name.lower() and str(value) == shard for name, value in _fields(event).items())
 
 
 def _behaviour(event: Event) -> Hashable:
-    """Equal for events that handle the same type of message with the same lines of code."""
+    """Return a key that is equal for events that handle the same message type with the same lines of code."""
     return event.kind, _type(event), event.code
 
 
 def _has_entry(value: object, keys: Sequence[str]) -> bool:
-    """Whether nested mappings have an entry for one of the keys."""
+    """Return whether nested mappings have an entry for one of the keys."""
     if not isinstance(value, dict) or "$" in value:
         return False
     return any(is_key(segment, keys) or _has_entry(item, keys) for segment, item in value.items())

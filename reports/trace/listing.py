@@ -24,10 +24,10 @@ MOST_LINES: Final = 6
 """The number of an event's changes, file calls or messages that are shown in a long listing."""
 
 FEW_EVENTS: Final = 3
-"""So few events are shown with all their changes, and with the source of every function."""
+"""Up to this many events are shown with all their changes, and with the source of every function."""
 
 MOST_CALLEES: Final = 4
-"""Besides its handler, so many functions of an event are shown with their source. As many again are only named."""
+"""The number of callees whose source is shown per event. Up to the same number of others are listed by name."""
 
 MOST_VARIABLES: Final = 16
 LONGEST_VALUE: Final = 120
@@ -57,7 +57,7 @@ class Filter:
 
 
 def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
-    """The matching events. Then the source of those to read first, and the servers' state in a liveness failure."""
+    """Yield the matching events, the source of the `look_at` events, and the final state in a liveness failure."""
     matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
     events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
     more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
@@ -94,7 +94,7 @@ class _Printer:
             yield from self._wrapped(self._details(event))
 
     def source(self, event: Event) -> Iterator[Line]:
-        """The handler, and the functions that are the rarest in the trace or took the rarest paths."""
+        """Yield the source of the handler, and of the callees that are rarest in the trace or took the rarest paths."""
         rarest = self._rarest_first([call for call in event.code[1:] if call not in self._printed])
         omitted = [] if self._is_complete else rarest[MOST_CALLEES:]
         for call in event.code:
@@ -109,8 +109,8 @@ class _Printer:
             for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
                 has_run = number in call.lines
                 if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):
-                    shown = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
-                    yield Line(truncate_text(shown, self._width), "plain" if has_run else "dim")
+                    numbered = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
+                    yield Line(truncate_text(numbered, self._width), "plain" if has_run else "dim")
         if omitted:
             time = f"{milliseconds(event.time - self._trace.origin)}ms"
             yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
@@ -140,7 +140,7 @@ class _Printer:
         return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.failure)
 
     def _rarest_first(self, calls: Sequence[Call]) -> list[Call]:
-        """Takes turns between the rarest paths through a function and the most rarely called functions."""
+        """Interleave the rarest paths through a function with the most rarely called functions."""
         by_path = sorted(calls, key=lambda call: (self._frequency[call], -len(call.lines)))
         by_function = sorted(calls, key=lambda call: (self._runs[call.function], call.depth))
         return list(dict.fromkeys(call for pair in zip(by_path, by_function, strict=True) for call in pair))

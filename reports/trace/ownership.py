@@ -11,7 +11,7 @@ from ..events.state import states, value_at
 
 
 def ownership(trace: Trace, key: str, shard_path: Sequence[str]) -> Iterator[Ownership]:
-    """The times at which a leader had the key's shard at `shard_path`. Nothing is known outside of the windows."""
+    """Yield the intervals in which a leader had the key's shard at `shard_path`. Only the windows are covered."""
     groups = {node.name: node.group for node in trace.nodes}
     for window in trace.windows:
         roles = {

@@ -10,7 +10,7 @@ from . import steps
 
 
 class Sources:
-    """`functions` has each function once, also if several nodes have loaded their own copies of its module."""
+    """`functions` lists each function once, even if several nodes loaded separate copies of its module."""
 
     def __init__(self) -> None:
         self.functions: list[Function] = []
@@ -21,7 +21,7 @@ class Sources:
         return tuple(Call(self._number(call), call.lines, call.depth, call.entry) for call in recorded)
 
     def location(self, line: str) -> Location | None:
-        """The location of a line such as `store.py:25`, if its function was among the calls so far."""
+        """Resolve a line such as `store.py:25`. Return None if its function has not been passed to `calls`."""
         return self._locations.get(line)
 
     def _number(self, call: steps.Call) -> int:

@@ -1,4 +1,4 @@
-"""What the simulator records in an observed run, with Python's own values. `from_steps.py` makes a trace of it."""
+"""The simulator's raw recording of an observed run, as Python values. `from_steps.py` converts it to a trace."""
 
 from collections.abc import Iterable, Mapping
 from types import CodeType
@@ -9,7 +9,7 @@ from msgspec import UNSET, Struct
 from ..events.schema import Kind
 
 ABSENT: Final = UNSET
-"""Stands for a value that did not exist before or after a change."""
+"""Marks a value that did not exist before or after a change."""
 
 MOST: Final = 100_000
 """The maximum number of events that are kept uncompressed."""
@@ -24,9 +24,9 @@ class FieldTuple(tuple[object, ...]):
     _fields: tuple[str, ...]
 
     def __new__(cls, items: Iterable[object], names: tuple[str, ...]) -> "FieldTuple":
-        made = super().__new__(cls, items)
-        made._fields = names
-        return made
+        instance = super().__new__(cls, items)
+        instance._fields = names
+        return instance
 
 
 class Call(Struct, frozen=True):
@@ -70,7 +70,7 @@ class Change(Struct, frozen=True):
 
 
 class Step(Struct, frozen=True):
-    """An entry of the event log, with what its handler did.
+    """An entry of the event log, with the effects of its handler.
 
     `subject` is the message, the name of the timer, or the operation. `caused_by` is the position of the step that sent
     the message or set the timer. `role` is the node's role after the handler.

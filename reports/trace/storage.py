@@ -13,12 +13,12 @@ TRACE: Final = "trace.json.gz"
 
 
 def trace_bytes(trace: Trace) -> bytes:
-    """The content of the file. Equal traces give equal bytes."""
+    """Encode the file's content. Equal traces produce equal bytes."""
     return gzip.compress(msgspec.json.encode(trace), compresslevel=3, mtime=0)
 
 
 def read_trace(directory: Path) -> Trace | None:
-    """The trace of a stored run. None if it has no readable one: passing runs and releases up to 0.7 store none."""
+    """Load a run's trace. Return None if it is unreadable or missing, as for passing runs and releases up to 0.7."""
     try:
         trace = msgspec.json.decode(gzip.decompress((directory / TRACE).read_bytes()), type=Trace)
     except (OSError, EOFError, zlib.error, msgspec.DecodeError):

@@ -53,7 +53,7 @@ def rank_of(event: Event) -> int:
 
 
 def _best(events: Sequence[Event], most: int, preferred: Sequence[int | None]) -> list[Event]:
-    """The events with the best ranks, in order. Within a rank, the later events win."""
+    """Return the highest-ranked events, in trace order. Within a rank, later events are preferred."""
     best = sorted(events, key=lambda event: (event.id not in preferred, rank_of(event), -event.id))[:most]
     return sorted(best, key=lambda event: event.id)
 
@@ -96,9 +96,9 @@ def _details(trace: Trace, event: Event, type_: str) -> stored.Event:
 
 
 def _state_change(change: Change) -> stored.StateChange:
-    place = "".join(change.path[1:]).removeprefix(".")
+    variable = "".join(change.path[1:]).removeprefix(".")
     before, after = _scalar(change.before), _scalar(change.after)
-    return stored.StateChange(place, before, after, added=change.action == "append", on_disk=change.is_on_disk)
+    return stored.StateChange(variable, before, after, added=change.action == "append", on_disk=change.is_on_disk)
 
 
 def _file_change(file: FileCall) -> stored.StateChange:
@@ -116,7 +116,7 @@ def _scalar(value: Json) -> stored.Scalar:
 
 
 def _handler(trace: Trace, event: Event) -> str:
-    """The first function that ran, as in `store.py:92 on_Put`."""
+    """Format the event's first function, as in `store.py:92 on_Put`."""
     if not event.code:
         return ""
     function = trace.functions[event.code[0].function]
@@ -124,7 +124,7 @@ def _handler(trace: Trace, event: Event) -> str:
 
 
 def _code(trace: Trace, event: Event) -> str:
-    """All lines that ran, as in `store.py: on_Put 93-95 99, save 12`."""
+    """Format all executed lines, as in `store.py: on_Put 93-95 99, save 12`."""
     files: dict[str, list[str]] = {}
     for call in event.code:
         function = trace.functions[call.function]
@@ -143,7 +143,7 @@ def _ranges(lines: Sequence[int]) -> str:
 
 
 def _final_states(trace: Trace) -> tuple[str, ...]:
-    """A line with the variables of each server at a liveness failure."""
+    """Return a line with the variables of each running server at a liveness failure."""
     if not trace.final_states or trace.failure is None:
         return ()
     state, lines = state_after(trace, trace.failure), []

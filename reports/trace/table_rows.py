@@ -1,4 +1,4 @@
-"""Turns key events into the rows of the terminal's table: merges equal rows, and marks those that need `-v`."""
+"""Turns key events into the terminal's table rows. Equal rows are merged, and minor ones are marked for `-v`."""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence

@@ -1,1 +1,1 @@
-"""The data that simulated servers sent and wrote: as text, in excerpts, and along the way of one value."""
+"""Decodes, formats and searches the network traffic and file writes of simulated servers."""

@@ -22,7 +22,7 @@ _TWO_KEYS: Final = re.compile(r"B?RPOPLPUSH|B?LMOVE|SMOVE|RENAME(NX)?|COPY")
 class Access:
     """A read or a write of a table or a key. `row` has the possible values of columns, such as `{"id": {"1"}}`.
 
-    An insert without names of columns has them by their places. A write that `overwrites` ignores the old value.
+    An insert without column names uses column indices instead. A write that `overwrites` ignores the old value.
     """
 
     item: str
@@ -31,19 +31,19 @@ class Access:
     overwrites: bool = False
 
     def conflicts_with(self, other: "Access") -> bool:
-        """Whether they may concern the same row, and one of them writes."""
+        """Return whether both accesses may touch the same row, and at least one is a write."""
         is_same = self.item == other.item and self._may_have(other.row) and other._may_have(self.row)
         return is_same and (self.writes or other.writes)
 
     def _may_have(self, row: Mapping[str | int, Set[Cell]]) -> bool:
         if 0 in self.row:
-            return all(any(values & own for own in self.row.values()) for values in row.values())
+            return all(any(values & own_values for own_values in self.row.values()) for values in row.values())
         return all(self.row.get(column, values) & values for column, values in row.items())
 
 
 @lru_cache(maxsize=10_000)
 def accesses_of(request: Request | None) -> tuple[Access, ...]:
-    """Nothing for HTTP, and for a statement that cannot be parsed."""
+    """Return a request's accesses. HTTP requests and unparsable statements have none."""
     if request is None or request.language == "http":
         return ()
     if request.language == "redis":

@@ -1,7 +1,8 @@
-"""Guesses for which operation each exchange was made. The guess only chooses steps, and no step states it.
+"""Guesses which client operation caused each exchange. The guess only selects events, and is never reported.
 
-Programs compute in almost no virtual time. So a request that leaves a server just after a message has arrived there
-was most likely caused by that message. An ID in the request itself counts for more.
+Programs compute in almost no virtual time, so a request that leaves a server just after a message arrives was most
+likely caused by that message. These links form *chains*. An *ID* is a value from an operation's input; if a request
+contains one, that takes precedence over timing.
 """
 
 from bisect import bisect_right
@@ -17,13 +18,13 @@ from .exchanges import Exchange
 from .formatting import words_in
 
 REACTION: Final = 3 * MILLISECOND
-"""The longest time from a message to a request that it causes. A new connection takes a part of it."""
+"""The maximum delay from a message to a request that it causes, including any connection setup."""
 SHORTEST_ID: Final = 4
-"""Shorter numbers are also counts, statuses and numbers of rows."""
+"""The minimum length of an ID. Shorter values could be counts, status codes or row numbers."""
 
 
 class Chains:
-    """`exchanges` are those that are no handshakes, in the order of sending."""
+    """The causal links between exchanges. `exchanges` is in send order, and excludes handshakes."""
 
     def __init__(
         self, exchanges: Sequence[Exchange], operations: Sequence[Operation], servers: Collection[str]
@@ -47,28 +48,28 @@ class Chains:
         return self._operations[exchange]
 
     def root(self, exchange: Exchange) -> Exchange:
-        """The first exchange of its chain, such as the request of a client."""
+        """Return the first exchange of the chain, such as a client's request."""
         return self._roots[exchange]
 
     def causes(self, exchange: Exchange) -> Iterator[Exchange]:
-        """The exchanges that led to it, the latest first."""
+        """Yield the exchanges that led to this one, latest first."""
         while exchange in self._causes:
             exchange = self._causes[exchange]
             if not exchange.is_handshake:
                 yield exchange
 
     def ids(self, exchange: Exchange) -> list[str]:
-        """The IDs of operations that its request carries."""
+        """Return the operation IDs that the exchange's request contains."""
         return sorted(word for word in asked_words(exchange) if word in self._by_id)
 
     def _find_operation(self, exchange: Exchange) -> Operation | None:
         if exchange.client not in self.servers:
-            own = self._by_client[exchange.client]
-            place = bisect_right(own, exchange.sent, key=lambda each: each.invoked)
-            is_open = place and exchange.sent <= (own[place - 1].completed or exchange.sent)
-            return own[place - 1] if is_open else None
-        telling = exchange.transaction if exchange is exchange.transaction[0] else [exchange]  # BEGIN has no ID.
-        if id_ := next((id_ for each in telling for id_ in self.ids(each)), None):
+            client_operations = self._by_client[exchange.client]
+            index = bisect_right(client_operations, exchange.sent, key=lambda each: each.invoked)
+            is_open = index and exchange.sent <= (client_operations[index - 1].completed or exchange.sent)
+            return client_operations[index - 1] if is_open else None
+        id_sources = exchange.transaction if exchange is exchange.transaction[0] else [exchange]  # BEGIN has no ID.
+        if id_ := next((id_ for each in id_sources for id_ in self.ids(each)), None):
             return self._by_id[id_]
         is_background = self.root(exchange).client in self.servers
         if is_background and len(jobs := answered_words(exchange) & self._by_id.keys()) == 1:
@@ -77,12 +78,12 @@ class Chains:
 
 
 def asked_words(exchange: Exchange) -> set[str]:
-    """The numbers and words of its request."""
+    """Return the numbers and words in the request."""
     return words_in((exchange.request.text, *exchange.request.parameters)) if exchange.request else set()
 
 
 def answered_words(exchange: Exchange) -> set[str]:
-    """The numbers and words in the rows of its reply."""
+    """Return the numbers and words in the reply's rows."""
     return words_in([cell for row in exchange.reply.rows for cell in row]) if exchange.reply else set()
 
 
@@ -92,15 +93,15 @@ def _with_causes(exchanges: Sequence[Exchange], servers: Collection[str]) -> Ite
         for node, time in ((each.server, each.arrived), (each.client, each.returned)):
             if time is not None and node in servers:
                 arrivals[node].append((time, each))
-    for own in arrivals.values():
-        own.sort(key=lambda arrival: arrival[0])
+    for node_arrivals in arrivals.values():
+        node_arrivals.sort(key=lambda arrival: arrival[0])
     latest: dict[int, Exchange] = {}
     for each in exchanges:
-        before, latest[each.connection] = latest.get(each.connection), each
-        if before is not None and before.transaction is each.transaction:
-            yield each, before
+        previous, latest[each.connection] = latest.get(each.connection), each
+        if previous is not None and previous.transaction is each.transaction:
+            yield each, previous
             continue
-        own = arrivals[each.client]
-        place = bisect_right(own, each.sent, key=lambda arrival: arrival[0])
-        is_reaction = place and each.sent - own[place - 1][0] <= REACTION
-        yield each, own[place - 1][1] if is_reaction else None
+        node_arrivals = arrivals[each.client]
+        index = bisect_right(node_arrivals, each.sent, key=lambda arrival: arrival[0])
+        is_reaction = index and each.sent - node_arrivals[index - 1][0] <= REACTION
+        yield each, node_arrivals[index - 1][1] if is_reaction else None

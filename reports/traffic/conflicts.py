@@ -1,4 +1,4 @@
-"""Finds exchanges that came between each other on the same rows or keys."""
+"""Finds conflicts and read-modify-write races between exchanges on the same rows or keys."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -9,7 +9,7 @@ from .chains import Chains
 from .exchanges import Exchange
 
 NEARBY: Final = 20
-"""So many statements before a write are searched for its read, and so many writes for its rival."""
+"""How far to search back from a write: this many causes for its read, and this many writes for a rival."""
 
 
 class Race(NamedTuple):
@@ -25,18 +25,18 @@ class Race(NamedTuple):
 
 
 def conflict(one: Exchange, other: Exchange) -> bool:
-    """Whether they may concern the same row or key, and one of them writes it."""
+    """Return whether both exchanges may touch the same row or key, and at least one writes it."""
     pairs = ((a, b) for a in accesses_of(one.request) for b in accesses_of(other.request))
     return one.server == other.server and any(a.conflicts_with(b) for a, b in pairs)
 
 
 def writes(exchange: Exchange) -> bool:
-    """Whether it asks for a change of rows or keys."""
+    """Return whether the request tries to change rows or keys."""
     return any(each.writes for each in accesses_of(exchange.request))
 
 
 def has_changed(exchange: Exchange) -> bool:
-    """Whether it is a write that hit a row, and whose transaction is known to have committed."""
+    """Return whether the exchange is a write that affected a row, in a transaction that is known to have committed."""
     last = exchange.transaction[-1]
     if not (exchange.reply and last.reply and last.request and exchange.has_succeeded and last.has_succeeded):
         return False
@@ -46,12 +46,12 @@ def has_changed(exchange: Exchange) -> bool:
 
 
 def lifetime(exchange: Exchange) -> tuple[int, int]:
-    """From when to when its transaction lasted."""
+    """Return the start and end times of the exchange's transaction."""
     return exchange.transaction[0].sent, exchange.transaction[-1].end
 
 
 def read_before(write: Exchange, chains: Chains) -> Exchange | None:
-    """The read of the same rows on which a write probably rests."""
+    """Return the earlier read of the same rows on which the write is probably based."""
     for cause, _ in zip(chains.causes(write), range(NEARBY), strict=False):
         if conflict(cause, write):
             return None if writes(cause) else cause
@@ -59,16 +59,16 @@ def read_before(write: Exchange, chains: Chains) -> Exchange | None:
 
 
 def races(changes: Sequence[Exchange], chains: Chains) -> Iterator[Race]:
-    """The races between these writes."""
+    """Yield the races among the writes in `changes`."""
     ordered = sorted(changes, key=lambda each: each.end)
-    for place, write in enumerate(ordered):
+    for index, write in enumerate(ordered):
         if (read := read_before(write, chains)) is not None:
-            for rival in ordered[max(0, place - NEARBY) : place]:
+            for rival in ordered[max(0, index - NEARBY) : index]:
                 is_unseen = rival.transaction is not write.transaction and lifetime(rival)[1] > read.end
                 if is_unseen and conflict(read, rival) and not _has_waited(read):
                     yield Race(read, rival, write)
 
 
 def _has_waited(read: Exchange) -> bool:
-    """A read that locks its rows sees a commit whose answer may leave a moment later."""
+    """Return whether the read locks its rows. It then sees a rival's commit, even if that commit's reply is later."""
     return len(read.transaction) > 1 and read.request is not None and "FOR UPDATE" in read.request.text.upper()

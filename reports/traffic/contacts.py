@@ -1,4 +1,4 @@
-"""Finds out from the transfers of a simulated run who talked to whom during an operation."""
+"""Determines which nodes communicated during an operation, from the transfers of a simulated run."""
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -10,7 +10,7 @@ from .transfer import Transfer
 
 
 class Contacts:
-    """The transfers between these servers and their clients. Without any transfer, nothing is known."""
+    """An index of the transfers between servers and clients. Without transfers, every query reports unknown."""
 
     def __init__(self, servers: Collection[str] = (), transfers: Iterable[Transfer] = ()) -> None:
         self._servers = servers
@@ -25,9 +25,9 @@ class Contacts:
             received.sort(key=lambda each: each.arrived)
 
     def server_of(self, operation: Operation) -> str:
-        """The server to which the client sent the operation; "" if it has asked none, or several at a time.
+        """Return the server that received the operation, or "" if the client contacted none, or several concurrently.
 
-        If it has asked one after the other, as after a redirect, that is the last of them.
+        If the client tried servers in sequence, as after a redirect, return the last one.
         """
         sent = self._sent.get(operation.node or "", [])
         first = bisect_left(sent, operation.invoked, key=lambda each: each.sent)
@@ -36,22 +36,22 @@ class Contacts:
         if not requests:
             return ""
         final = requests[-1]
-        answered = self._senders(final.src, operation.invoked, final.sent)
-        return final.dst if all(each.dst in (final.dst, *answered) for each in requests) else ""
+        responders = self._senders(final.src, operation.invoked, final.sent)
+        return final.dst if all(each.dst in (final.dst, *responders) for each in requests) else ""
 
     def is_unanswered(self, operation: Operation) -> bool:
-        """Whether the client is known to have received no byte during the operation."""
+        """Return whether the client is known to have received no data during the operation."""
         client, end = operation.node or "", operation.completed
         return client in self._received and end is not None and not self._senders(client, operation.invoked, end)
 
     def answered_at(self, server: str, operation: Operation) -> int | None:
-        """When the server sent the last bytes that the client got from it during the operation."""
+        """Return when the server sent the last bytes that the client received from it during the operation."""
         received = self._arrivals(operation.node or "", operation.invoked, operation.completed or operation.invoked)
         sent = (each.sent for each in received if each.src == server and each.sent >= operation.invoked)
         return max(sent, default=None)
 
     def unheard_since(self, server: str, operation: Operation) -> int | None:
-        """When the server last got bytes from another one before the operation, if it got none during it."""
+        """Return when the server last received data from a peer, provided that none arrived during the operation."""
         received = self._arrivals(server, 0, operation.completed or operation.invoked)
         last = next((each.arrived for each in reversed(received) if each.src in self._servers), None)
         return last if last is not None and last < operation.invoked else None

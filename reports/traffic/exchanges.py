@@ -12,10 +12,17 @@ from .transfer import LATE, Transfer
 
 @dataclass(eq=False)
 class Exchange:
-    """A request of the `client` and the reply of the `server`. A pushed reply has no request.
+    """A request from `client` and the reply from `server`. A pushed reply has no request.
 
-    The request was `sent` and `arrived`, and the reply was `answered` and `returned`; None is never (nanoseconds).
-    `transaction` has all exchanges of its transaction, or only this one. `transfers` have carried its bytes.
+    Times are nanoseconds, or None if the event never happened.
+
+    Attributes:
+        sent: When the request was sent.
+        arrived: When the request arrived.
+        answered: When the reply was sent.
+        returned: When the reply arrived.
+        transaction: All exchanges of the same transaction, or only this one.
+        transfers: The transfers that carried its bytes.
     """
 
     connection: int
@@ -44,12 +51,12 @@ class Exchange:
 
     @property
     def is_disturbed(self) -> bool:
-        """Whether it failed, was slow, or got no answer."""
+        """Whether the request failed, was slow, or got no response."""
         return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE
 
     @property
     def is_left_open(self) -> bool:
-        """Whether it is the last known statement of a transaction that it does not end."""
+        """Whether this is the last recorded statement of a transaction that is still open afterwards."""
         return self is self.transaction[-1] and self.reply is not None and self.reply.in_transaction
 
     @property
@@ -59,23 +66,23 @@ class Exchange:
 
     @property
     def end(self) -> int:
-        """The last time at which its server is known to have had it."""
+        """The last recorded time at the server, or the send time if the request never arrived."""
         return self.answered or self.arrived or self.sent
 
 
 def exchanges_of(traffic: Traffic) -> list[Exchange]:
-    """The exchanges of all connections that can be decoded, in the order of sending."""
+    """Return the exchanges of all decodable connections, in send order."""
     connections: defaultdict[int, list[tuple[Transfer, int | None]]] = defaultdict(list)
     fates = (*((each, each.arrived) for each in traffic.transfers), *((each, None) for each in traffic.undelivered))
     for transfer, arrived in sorted(fates, key=lambda fate: fate[0].sent):
         if transfer.connection:
             connections[transfer.connection].append((transfer, arrived))
-    found = [each for transfers in connections.values() for each in _in_transactions([*_paired(transfers)])]
-    return sorted(found, key=lambda each: each.sent)
+    exchanges = [each for transfers in connections.values() for each in _in_transactions([*_paired(transfers)])]
+    return sorted(exchanges, key=lambda each: each.sent)
 
 
 def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchange]:
-    """The exchanges of one connection. If its decoding ends, open requests are left out: their fate is not known."""
+    """Yield one connection's exchanges. If decoding stops, omit the pending requests, whose outcome is unknown."""
     conversation = Conversation()
     waiting: deque[Exchange] = deque()
     unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)
@@ -103,7 +110,7 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
 
 
 def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
-    """Gives each exchange of one connection its `transaction`."""
+    """Set `transaction` on each exchange of one connection."""
     members: list[Exchange] = []
     for each in exchanges:
         if each.request is None or each.is_handshake:
@@ -111,15 +118,15 @@ def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
             continue
         members.append(each)
         each.transaction = members
-        goes_on = each.reply.in_transaction if each.reply else len(members) > 1
-        if not goes_on:
+        is_open = each.reply.in_transaction if each.reply else len(members) > 1
+        if not is_open:
             _share_results(members)
             members = []
     return exchanges
 
 
 def _share_results(transaction: Sequence[Exchange]) -> None:
-    """Redis answers QUEUED in a transaction, and gives all results at EXEC. Each command gets its own."""
+    """Assign each result of a Redis EXEC to its command, whose immediate reply was only QUEUED."""
     queued = [each for each in transaction if each.reply and each.reply.status == "QUEUED"]
     results = transaction[-1].reply.rows if transaction[-1].reply else ()
     if len(results) != len(queued):

@@ -9,7 +9,7 @@ from ..formatting.text import pluralize, printable
 from .protocols.messages import Cell, Reply, Request, Row
 
 LONGEST: Final = 150
-"""The characters that show a statement, its parameters, or a row."""
+"""The maximum length of a statement, its parameters, or a row, in characters."""
 ROWS: Final = 3
 
 _WORD: Final = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
@@ -17,61 +17,64 @@ _STRING: Final = r"('(?:[^']|'')*')"
 
 
 def request_text(request: Request) -> str:
-    """Such as `POST /pay/7`, `SELECT state FROM orders WHERE id = $1 [7]` or `SET price 7`."""
+    """Format a request, as in `POST /pay/7`, `SELECT state FROM orders WHERE id = $1 [7]` or `SET price 7`."""
     if request.language != "sql":
         return _line(" ".join((request.text, *(_line(str(each), 100) for each in request.parameters))))
     return _line(_brief(request.text)) + f" [{_row(request.parameters)}]" * bool(request.parameters)
 
 
 def reply_text(reply: Reply, wanted: Collection[str] = ()) -> str:
-    """Such as `200 paid`, `UPDATE 1` or `state=paid`. Of many rows, those with a `wanted` word are shown."""
-    everything = rows = _without_markup(reply.rows)
+    """Format a reply, as in `200 paid` or `UPDATE 1`. In a long result, prefer rows that contain a `wanted` word."""
+    all_rows = rows = _without_markup(reply.rows)
     if len(rows) > ROWS:
         rows = tuple(row for row in rows if not words_in(row).isdisjoint(wanted))[:ROWS] or rows[:ROWS]
-    shown = [_row(row, reply.columns, wanted) for row in rows]
-    shown += [f"… ({pluralize(len(everything), 'row')})"] * (len(rows) < len(everything))
+    texts = [_row(row, reply.columns, wanted) for row in rows]
+    texts += [f"… ({pluralize(len(all_rows), 'row')})"] * (len(rows) < len(all_rows))
     status = "" if re.fullmatch(r"SELECT \d+", reply.status) else _line(reply.status)
-    return f"{status} {' | '.join(shown)}".strip() or "no rows"
+    return f"{status} {' | '.join(texts)}".strip() or "no rows"
 
 
 def words_in(cells: Collection[Cell]) -> set[str]:
-    """The numbers and the words in these texts: `order7` has `order` and `7`."""
+    """Split the cells into numbers and words: `order7` yields `order` and `7`."""
     return set(_WORD.findall(" ".join(filter(None, cells))))
 
 
 def pattern_of(request: Request) -> str:
-    """The request without its values: `POST /pay/#`, `UPDATE stock SET n = #` or `GET cart:#`."""
+    """Return the request with its values masked: `POST /pay/#`, `UPDATE stock SET n = #` or `GET cart:#`."""
     arguments = request.parameters if request.language == "redis" else ()
     return re.sub(rf"{_STRING}|[\w-]*\d[\w-]*", "#", " ".join((request.text, *map(str, arguments))))
 
 
 def _without_markup(rows: tuple[Row, ...]) -> tuple[Row, ...]:
-    """A page in HTML, as of an error, becomes one row with its text."""
+    """Reduce an HTML body, such as an error page, to one row of plain text."""
     if not (rows and rows[0] and str(rows[0][0]).lower().startswith(("<!doctype html", "<html"))):
         return rows
     return ((unescape(re.sub(r"<[^<>]*>", " ", " ".join(str(cell) for row in rows for cell in row))),),)
 
 
 def _brief(sql: str) -> str:
-    """Without the quotes around names, and without the table before each column if all have the same."""
-    sql = re.sub(rf"""{_STRING}|["`]([a-zA-Z_]\w*)["`]""", lambda found: found[1] or found[2], sql)
+    """Remove the quotes around identifiers, and the table qualifiers if they all name the same table."""
+    sql = re.sub(rf"""{_STRING}|["`]([a-zA-Z_]\w*)["`]""", lambda match: match[1] or match[2], sql)
     qualified = rf"{_STRING}|\b([a-zA-Z_]\w*)\.(?=[a-zA-Z_])"
     tables = {table for _, table in re.findall(qualified, sql) if table}
     is_plain = len(tables) == 1 and not re.search(r"\b(JOIN|CONFLICT)\b", sql, re.IGNORECASE)
-    return re.sub(qualified, lambda found: found[1] or "", sql) if is_plain else sql
+    return re.sub(qualified, lambda match: match[1] or "", sql) if is_plain else sql
 
 
-def _row(row: Row, columns: Collection[str] = (), wanted: Collection[str] = ()) -> str:
+def _row(row: Row, columns: Collection[str] = (), keywords: Collection[str] = ()) -> str:
     cells = ["null" if cell is None else cell for cell in row]
     if len(columns) == len(cells):
         cells = [f"{name}={cell}" for name, cell in zip(columns, cells, strict=True)]
     text = ", ".join(cells)
-    first = next((found.start() for found in _WORD.finditer(text) if found[0] in wanted), 0)
+    first = next((match.start() for match in _WORD.finditer(text) if match[0] in keywords), 0)
     is_hidden = len(text) > LONGEST and first > LONGEST // 3
     return _line(f"…{text[first - 30 :]}" if is_hidden else text)
 
 
 def _line(text: str, limit: int = LONGEST) -> str:
-    """A long text keeps its end, where a statement has its conditions. A backtick would end the code on a page."""
+    """Shorten text to one line. Keep its end, where a statement has its conditions.
+
+    Backticks are replaced, because they would end a code span on a page.
+    """
     text = " ".join(text.replace("`", "'").split())
     return printable(text if len(text) <= limit else f"{text[: limit // 2]} … {text[-limit // 2 :]}")

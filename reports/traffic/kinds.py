@@ -1,6 +1,7 @@
-"""Sorts the requests of a live connection into kinds, at which faults can be aimed.
+"""Classifies the requests on a live connection, so that faults can target one kind of request.
 
-A kind is a request without its values: `POST /orders/#`, `SET cart:#`, or `UPDATE stock SET left = # WHERE id = #`.
+A *kind* is a request with its values masked: `POST /orders/#`, `SET cart:#`, or `UPDATE stock SET left = # WHERE id =
+#`.
 """
 
 import re
@@ -34,39 +35,39 @@ class KindReader:
         """The last write of the open transaction. Its commit is named after it."""
 
     def read(self, data: bytes, *, from_client: bool) -> list[InFlightMessage]:
-        """The requests or answers that these bytes complete, except handshakes and the empty answers to polls."""
+        """Return the requests or responses that these bytes complete, except handshakes and empty poll responses."""
         messages = self._conversation.feed(data, from_client=from_client)
         if self._conversation.is_opaque:
             return [self._opaque]
-        found = (self._request(each) if isinstance(each, Request) else self._answer(each) for each in messages)
-        return [each for each in found if each is not None]
+        classified = (self._request(each) if isinstance(each, Request) else self._answer(each) for each in messages)
+        return [each for each in classified if each is not None]
 
     def _request(self, request: Request) -> InFlightMessage | None:
-        text, last = request.text.strip(), self._uncommitted
+        text, last_write = request.text.strip(), self._uncommitted
         if request.is_handshake or _FRAMES.match(text):
-            passing = None
+            message = None
         elif _COMMITS.match(text):
-            passing = last and last._replace(
-                kind=f"the commit of {last.kind}", in_transaction=False, ends_transaction=True
+            message = last_write and last_write._replace(
+                kind=f"the commit of {last_write.kind}", in_transaction=False, ends_transaction=True
             )
         else:
-            passing = _passing(request)._replace(in_transaction=self._in_transaction)
-        self._unanswered.append(passing)
-        return passing
+            message = _passing(request)._replace(in_transaction=self._in_transaction)
+        self._unanswered.append(message)
+        return message
 
     def _answer(self, reply: Reply) -> InFlightMessage | None:
         if reply.is_pushed or not self._unanswered:
             return None
-        asked = self._unanswered[0] if reply.is_partial else self._unanswered.popleft()
+        request = self._unanswered[0] if reply.is_partial else self._unanswered.popleft()
         self._in_transaction = reply.in_transaction
         if not reply.in_transaction:
             self._uncommitted = None
         is_empty = reply.rows == ((None,),) or reply.status.endswith(" 0")
-        if asked is None or is_empty:
+        if request is None or is_empty:
             return None
-        if reply.in_transaction and asked.writes:
-            self._uncommitted = asked
-        return asked._replace(in_transaction=reply.in_transaction)
+        if reply.in_transaction and request.writes:
+            self._uncommitted = request
+        return request._replace(in_transaction=reply.in_transaction)
 
 
 def _passing(request: Request) -> InFlightMessage:

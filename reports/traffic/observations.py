@@ -1,4 +1,4 @@
-"""The transfers and the calls on files that the simulator has seen in a run of real servers."""
+"""The transfers and file system calls that the simulator observed in a run of external programs."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -9,16 +9,18 @@ from .transfer import Transfer
 
 
 class FileCall(Struct, frozen=True, gc=False):
-    """A call that changes or syncs a file, at the time when it begins (nanoseconds).
+    """A system call that changes or syncs a file.
 
-    `call` and the paths are those of a `Step` (file_points.py). A write puts `size` bytes at `start`, and `data` has
-    the first of them. Of a truncation, `start` is the new size. It is -1 where it is not known. `is_stopped` says that
-    a fault began just before the call, so that the call may never have been made.
-
-    A sync without a path is one of all files, or of a mapping. `takes` is its duration if that is known, and
-    `is_cut_short` says that the server was killed before its end.
-
-    `number` counts the server's calls from 1. It identifies a call in a replay, because several may have the same time.
+    Attributes:
+        time: When the call began, in nanoseconds.
+        call: The type of call, such as `write`, `sync` or `rename`.
+        path: The file. A sync without a path covers all files, or a memory mapping.
+        start: The offset of a write, or the new size after a truncation. -1 if unknown.
+        size: The number of bytes written. `data` may have only a prefix of them.
+        is_stopped: Whether a fault began just before the call, so that it may never have been made.
+        takes: The duration of a sync, if known.
+        is_cut_short: Whether the server was killed before the sync finished.
+        number: The server's call counter, from 1. It identifies the call in a replay, because times are not unique.
     """
 
     server: str
@@ -36,9 +38,10 @@ class FileCall(Struct, frozen=True, gc=False):
 
 
 class Traffic(NamedTuple):
-    """The `undelivered` transfers never reached a program, so the times of their arrival mean nothing.
+    """The recorded I/O of a run.
 
-    The `file_calls` of each server are in their order. `files` are the programs and other files that the run read.
+    `undelivered` transfers never reached a program, so their arrival times are meaningless. Each server's `file_calls`
+    are in order. `files` are the programs and other files that the run read.
     """
 
     transfers: Sequence[Transfer]

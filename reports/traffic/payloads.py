@@ -10,16 +10,16 @@ _WORD: Final = re.compile(rb"([ -~]{5,})")
 
 
 def shown(data: bytes, limit: int, focus: int = 0) -> str:
-    """About `limit` characters of the data: its start, and its end or else the bytes at the place `focus`."""
-    as_words = _as_text if is_text(data) else _as_hex
-    room = limit if as_words is _as_text else limit // 3
+    """Format the data in about `limit` characters: its start, and its end or the bytes at the offset `focus`."""
+    render = _as_text if is_text(data) else _as_hex
+    room = limit if render is _as_text else limit // 3
     if len(data) <= room:
-        return as_words(data)
+        return render(data)
     head, tail = room * 2 // 3, room // 3
     start = len(data) - tail if focus < head - tail // 2 else min(focus - tail // 2, len(data) - tail)
     if start <= head:
-        return f"{as_words(data[: start + tail])} …"
-    return f"{as_words(data[:head])} … {as_words(data[start : start + tail])}" + " …" * (start + tail < len(data))
+        return f"{render(data[: start + tail])} …"
+    return f"{render(data[:head])} … {render(data[start : start + tail])}" + " …" * (start + tail < len(data))
 
 
 def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
@@ -47,20 +47,22 @@ def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
 
 
 def around(data: bytes, start: int, end: int) -> str:
-    """The bytes from `start` to `end`, with a few of their neighbours."""
-    as_words, more = (_as_text, 10) if is_text(data) else (_as_hex, 4)
-    return "…" * (start > more) + as_words(data[max(0, start - more) : end + more]) + "…" * (end + more < len(data))
+    """Format the bytes from `start` to `end`, with a few bytes of context on each side."""
+    render, margin = (_as_text, 10) if is_text(data) else (_as_hex, 4)
+    return (
+        "…" * (start > margin) + render(data[max(0, start - margin) : end + margin]) + "…" * (end + margin < len(data))
+    )
 
 
 def shape(data: bytes) -> bytes:
-    """Payloads of one type of message mostly have the same shape: their first words, or their first byte and size."""
+    """Approximate a payload's message type: by its first two words, or by its first byte and size class."""
     if is_text(data):
         return b" ".join(re.findall(rb"\b[A-Za-z_]{2,}\b", data[:80])[:2])
     return b"%b %d" % (data[:1], len(data).bit_length())
 
 
 def is_text(data: bytes) -> bool:
-    """Whether nine of ten of the first bytes are printable in ASCII."""
+    """Return whether at least 90% of the first 400 bytes are printable ASCII."""
     first = data[:400]
     return len(first.translate(None, _TEXT)) * 10 <= len(first)
 
@@ -71,10 +73,11 @@ def _with_runs(numbers: tuple[int, ...]) -> str:
 
 
 def _as_text(data: bytes) -> str:
-    return data.decode("latin-1").encode("unicode_escape").decode("ascii").replace("`", r"\x60")  # It would end code.
+    # A backtick would end a code span on a page.
+    return data.decode("latin-1").encode("unicode_escape").decode("ascii").replace("`", r"\x60")
 
 
 def _as_hex(data: bytes) -> str:
     """Five or more printable bytes in a row are shown as text, in quotes."""
     parts = enumerate(_WORD.split(data))
-    return " ".join(f"“{_as_text(part)}”" if place % 2 else part.hex(" ") for place, part in parts if part)
+    return " ".join(f"“{_as_text(part)}”" if index % 2 else part.hex(" ") for index, part in parts if part)

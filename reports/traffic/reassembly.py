@@ -47,11 +47,11 @@ class Messages:
         return self._last_piece.get(transfer, transfer)
 
     def payload(self, transfer: Transfer) -> bytes:
-        """The whole bytes of the undecoded message that a transfer completes, as far as they were kept."""
+        """Return the recorded bytes of the undecoded message that a transfer completes."""
         return self._payloads.get(transfer, transfer.data)
 
     def count(self, transfer: Transfer) -> int:
-        """The number of messages that a transfer completes. Undecoded text is assumed to have one per line."""
+        """Count the messages that a transfer completes. Undecoded text is assumed to have one per line."""
         if transfer in self.decoded:
             return len(self.decoded[transfer])
         if transfer in self._exchange_counts:
@@ -60,7 +60,7 @@ class Messages:
         return payload.count(b"\n") if _is_lines(payload) else 1
 
     def searchable(self) -> dict[Transfer, bytes]:
-        """The fields of decoded transfers that may hold a written value, as in `Key=x Value=7`."""
+        """Map each decoded transfer to its fields that may hold a written value, as in `Key=x Value=7`."""
         texts = dict.fromkeys(self.control, b"")
         for transfer, messages in self.decoded.items():
             texts |= dict.fromkeys(self.earlier_pieces.get(transfer, ()), b"")
@@ -130,7 +130,10 @@ def _is_lines(data: bytes) -> bool:
 
 
 def _data_fields(name: str, value: Any) -> Iterator[bytes]:
-    """Most numbers are terms and indexes, which often equal a written value. So a number needs a telling name."""
+    """Yield all strings, but only the numbers in fields with names such as `value`.
+
+    Most other numbers are terms and indexes, which often equal a written value by chance.
+    """
     if isinstance(value, dict):
         for field in value.items():
             yield from _data_fields(*field)

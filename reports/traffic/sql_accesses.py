@@ -32,21 +32,21 @@ def accesses_of_statement(sql: str, parameters: Row) -> Iterator[Access]:
 
 @lru_cache(maxsize=1_000)
 def _parsed(sql: str) -> Any:
-    """The tree, in which `$1` and the first `?` are the placeholder `:p1`. None if it is no statement on rows."""
+    """Parse a statement, rewriting `$1` and the first `?` as `:p1`. Return None unless it is valid DML or a query."""
     numbers = count(1)
     sql = re.sub(r"^\s*TABLE\b", "SELECT * FROM", sql, flags=re.IGNORECASE)
-    sql = re.sub(r"('(?:[^']|'')*')|\$(\d+)|\?", lambda found: found[1] or f":p{found[2] or next(numbers)}", sql)
+    sql = re.sub(r"('(?:[^']|'')*')|\$(\d+)|\?", lambda match: match[1] or f":p{match[2] or next(numbers)}", sql)
     if not _ON_ROWS.match(sql):
         return None
     for dialect in ("postgres", "mysql"):
-        with suppress(Exception):  # Odd text makes sqlglot raise more than its own errors.
+        with suppress(Exception):  # On unusual input, sqlglot also raises built-in exceptions.
             tree = sqlglot.parse_one(sql, read=dialect)
             return tree if all(each.this for each in tree.find_all(exp.Insert, exp.Update, exp.Delete)) else None
     return None
 
 
 def _inserted(insert: exp.Insert) -> Iterator[tuple[str | int, Any]]:
-    """The columns and values of a single new row."""
+    """Yield the columns and values of a single-row insert."""
     rows = insert.expression.expressions if isinstance(insert.expression, exp.Values) else []
     if len(rows) == 1:
         names = [each.name.lower() for each in insert.this.expressions]
@@ -55,7 +55,7 @@ def _inserted(insert: exp.Insert) -> Iterator[tuple[str | int, Any]]:
 
 
 def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
-    """The columns and values of the conditions `column = value` and `column IN (…)` that all its rows meet."""
+    """Yield the column and values of each `column = value` and `column IN (…)` that every matching row satisfies."""
     where = statement and statement.args.get("where")
     if where and where.this:
         whole = where.this.unnest()
@@ -68,5 +68,5 @@ def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
 def _constant(node: Any, parameters: Row) -> Cell:
     node = node.this if isinstance(node, exp.Cast) else node
     if isinstance(node, exp.Placeholder):
-        return {f"p{place}": value for place, value in enumerate(parameters, 1)}.get(node.name)
+        return {f"p{number}": value for number, value in enumerate(parameters, 1)}.get(node.name)
     return node.name if isinstance(node, exp.Literal) else None

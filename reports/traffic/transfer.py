@@ -1,4 +1,4 @@
-"""What the simulator sees of the traffic between real servers."""
+"""The unit of network traffic that the simulator records for external programs."""
 
 from typing import Final
 
@@ -11,11 +11,13 @@ LATE: Final = 50 * MILLISECOND
 
 
 class Transfer(Struct, frozen=True, gc=False):
-    """Bytes of a TCP connection or of a datagram, from `src` to `dst`. Times are nanoseconds.
+    """A chunk of a TCP stream, or a datagram, from `src` to `dst`. Times are nanoseconds.
 
-    Connections are numbered in the order in which a node, the `dialler`, has called a `port` of the other one.
-    A datagram has the connection 0. `is_late` says that a fault has held or delayed the bytes. `data` may have only
-    the first of them.
+    Attributes:
+        connection: The connection's number, in the order of opening, or 0 for a datagram.
+        dialler: The node that opened the connection, to `port` on the other node.
+        is_late: Whether a fault held or delayed the bytes.
+        data: The bytes, or only a prefix of them.
     """
 
     connection: int

@@ -21,20 +21,20 @@ T = TypeVar("T", Transfer, FileCall)
 _Found: TypeAlias = dict[Transfer, re.Match[bytes]]
 
 EARLIER: Final = 200
-"""So many transfers or writes before a value is written show where its bytes have another meaning."""
+"""The number of earlier transfers or writes that are searched for coincidental matches of a value's bytes."""
 OVERLAP: Final = 32
-"""A value of so many bytes is found even if two pieces of data share it."""
+"""A value of up to this many bytes is found even if it is split across two transfers."""
 
 
 class Sighting(NamedTuple):
-    """A transfer or a write that has the value's bytes at about the place `start`."""
+    """A transfer or a write that contains the value's bytes, near the offset `start`."""
 
     carrier: Transfer | FileCall
     start: int
 
 
 class Way(NamedTuple):
-    """The transfers to servers and the writes that have a value, each with the place of its bytes."""
+    """The transfers to servers and the file writes that contain a value, each with its match."""
 
     sent: _Found
     stored: dict[FileCall, re.Match[bytes]]
@@ -54,7 +54,7 @@ class Follower:
     decoded: Mapping[Transfer, bytes] = field(default_factory=dict)
 
     def way(self, write: Operation, client: str) -> Way:
-        """Where the bytes of the value that a client wrote are found."""
+        """Find the bytes of the value that a client wrote."""
         value, since = written(write), write.invoked
         messages = [
             (time, self.decoded.get(each, data), each) for time, data, each in _with_earlier_pieces(self._transfers)
@@ -65,22 +65,24 @@ class Follower:
         return Way(self._handed_on(sent, client, since), stored)
 
     def follow(self, write: Operation, client: str) -> tuple[ValueFlow, list[Sighting]] | None:
-        """The same with a line for each server. None if the bytes are found nowhere, or cannot be told apart."""
+        """Describe the value's path, with a line per server. Return None unless a server forwarded or stored it."""
         (sent, stored), since = self.way(write, client), write.invoked
-        is_passed_on = any(each.src != client for each in sent)
-        if not is_passed_on and not stored:
+        is_forwarded = any(each.src != client for each in sent)
+        if not is_forwarded and not stored:
             return None
         lines, sightings = [], []
         for server in self.kills:
-            coming = {each: found for each, found in sent.items() if each.dst == server}
-            own = {each: found for each, found in stored.items() if each.server == server}
-            arrival = self._first_arrival(coming)
-            clauses = [self._on_wire(arrival, coming)] if coming or is_passed_on else []
-            clauses += [self._in_files(own)] if stored else []
+            incoming = {each: match for each, match in sent.items() if each.dst == server}
+            server_writes = {each: match for each, match in stored.items() if each.server == server}
+            arrival = self._first_arrival(incoming)
+            clauses = [self._on_wire(arrival, incoming)] if incoming or is_forwarded else []
+            clauses += [self._in_files(server_writes)] if stored else []
             lines += [f"{server}: {'; '.join(clauses)}"] if clauses else []
-            sightings += [Sighting(each, coming[each].start()) for each in ([arrival] if arrival else [*coming][:1])]
-            sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
-        if not is_passed_on and len(self.kills) > 1:
+            sightings += [
+                Sighting(each, incoming[each].start()) for each in ([arrival] if arrival else [*incoming][:1])
+            ]
+            sightings += [Sighting(each, server_writes[each].start()) for each in [*server_writes][:1]]
+        if not is_forwarded and len(self.kills) > 1:
             lines.append("Not found in messages between servers, which may encode the value in another way.")
         cut_at = [each.sent for each in self._transfers if len(each.data) < each.size]
         cut_at += [each.time for each in self._writes if len(each.data) < each.size]
@@ -98,43 +100,45 @@ class Follower:
     def _writes(self) -> list[FileCall]:
         return [each for each in self.traffic.file_calls if each.data]
 
-    def _handed_on(self, found: _Found, client: str, since: int) -> _Found:
-        """The transfers to servers whose senders can know the value. In others, its bytes mean something else.
+    def _handed_on(self, matches: _Found, client: str, since: int) -> _Found:
+        """Keep the transfers to servers whose senders could know the value. Other matches are coincidental.
 
-        If a server gets the bytes as they were first sent between servers, other transfers to it are left out.
+        If a server receives the value in the same form as the first peer message had, drop its other matches.
         """
-        asked = (each for each in reversed(self.traffic.transfers) if each.src == client and each.sent >= since)
-        knows = {each.dst: each.arrived for each in [*asked][-1:]} | {client: since}
-        lost, kept = {*self.traffic.undelivered}, {}
-        for each, match in found.items():
-            if each.dst in self.kills and knows.get(each.src, self.until + 1) <= each.sent:
-                kept[each] = match
+        requests = (each for each in reversed(self.traffic.transfers) if each.src == client and each.sent >= since)
+        known_since = {each.dst: each.arrived for each in [*requests][-1:]} | {client: since}
+        lost, plausible = {*self.traffic.undelivered}, {}
+        for each, match in matches.items():
+            if each.dst in self.kills and known_since.get(each.src, self.until + 1) <= each.sent:
+                plausible[each] = match
                 if each not in lost:
-                    knows[each.dst] = min(each.arrived, knows.get(each.dst, each.arrived))
-        usual = next((_byte_before(match) for each, match in kept.items() if each.src != client), b"")
-        alike = {each for each, match in kept.items() if each.src == client or _byte_before(match) == usual}
-        reached = {each.dst for each in alike}
-        return {each: match for each, match in kept.items() if each in alike or each.dst not in reached}
+                    known_since[each.dst] = min(each.arrived, known_since.get(each.dst, each.arrived))
+        usual_prefix = next((_byte_before(match) for each, match in plausible.items() if each.src != client), b"")
+        in_usual_form = {
+            each for each, match in plausible.items() if each.src == client or _byte_before(match) == usual_prefix
+        }
+        reached = {each.dst for each in in_usual_form}
+        return {each: match for each, match in plausible.items() if each in in_usual_form or each.dst not in reached}
 
-    def _first_arrival(self, coming: Iterable[Transfer]) -> Transfer | None:
+    def _first_arrival(self, incoming: Iterable[Transfer]) -> Transfer | None:
         lost = {*self.traffic.undelivered}
-        arrivals = (each for each in coming if each.arrived <= self.until and each not in lost)
+        arrivals = (each for each in incoming if each.arrived <= self.until and each not in lost)
         return min(arrivals, key=lambda each: each.arrived, default=None)
 
-    def _on_wire(self, arrival: Transfer | None, coming: _Found) -> str:
+    def _on_wire(self, arrival: Transfer | None, incoming: _Found) -> str:
         if arrival is not None:
-            return f"received from {arrival.src} at {self._at(arrival.arrived)} {_quoted(coming[arrival])}"
-        if not coming:
+            return f"received from {arrival.src} at {self._at(arrival.arrived)} {_quoted(incoming[arrival])}"
+        if not incoming:
             return "not found in its messages"
-        first = next(iter(coming))
+        first = next(iter(incoming))
         fate = "dropped" if first in self.traffic.undelivered else f"delayed until {self._at(first.arrived)}"
         return f"sent by {first.src} at {self._at(first.sent)}, {fate}"
 
-    def _in_files(self, own: Mapping[FileCall, re.Match[bytes]]) -> str:
-        if not own:
+    def _in_files(self, server_writes: Mapping[FileCall, re.Match[bytes]]) -> str:
+        if not server_writes:
             return "not found in its file writes"
-        write = next(iter(own))
-        where = f"to {sanitize_text(write.path, 80)} at {self._at(write.time)} {_quoted(own[write])}"
+        write = next(iter(server_writes))
+        where = f"to {sanitize_text(write.path, 80)} at {self._at(write.time)} {_quoted(server_writes[write])}"
         if write.is_stopped:
             return f"interrupted write {where}"
         killed = min((time for time in self.kills[write.server] if write.time <= time <= self.until), default=None)
@@ -153,37 +157,37 @@ class Follower:
 
 
 def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:
-    """Large or slow data arrives in pieces, which may split a value. So each begins with the end of the one before."""
+    """Prefix each piece with the end of the previous one, because large or slow data may be split inside a value."""
     ends: dict[tuple[int, str, int], bytes] = {}
     for each in transfers:
-        whole = each.connection, each.src, each.sent
-        data = ends.get(whole, b"") + each.data
-        ends[whole] = data[-OVERLAP:] if each.connection else b""
+        message_key = each.connection, each.src, each.sent
+        data = ends.get(message_key, b"") + each.data
+        ends[message_key] = data[-OVERLAP:] if each.connection else b""
         yield each.sent, data, each
 
 
 def _search(
     encodings: Sequence[bytes], timed: Sequence[tuple[int, bytes, T]], since: int, until: int
 ) -> dict[T, re.Match[bytes]]:
-    """The transfers or writes between two times that have the value. Each is given after its time and its data."""
+    """Find the value in the `(time, data, transfer or write)` items from `since` to `until`."""
     earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
     patterns = [_unlike(each, earlier) for each in encodings]
     if not patterns:
         return {}
     pattern = re.compile(b"|".join(patterns))
-    return {each: found for time, data, each in timed if since <= time <= until and (found := pattern.search(data))}
+    return {each: match for time, data, each in timed if since <= time <= until and (match := pattern.search(data))}
 
 
 def _unlike(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
-    """The pattern, but not after a byte that it followed in the earlier data. There it meant something else."""
-    before = {_byte_before(found) for data in earlier for found in re.finditer(pattern, data)}
+    """Exclude matches after any byte that also preceded a match in the earlier data, where it was coincidental."""
+    before = {_byte_before(match) for data in earlier for match in re.finditer(pattern, data)}
     return b"".join(b"(?<!%b)" % (re.escape(byte) or rb"\A") for byte in sorted(before)) + pattern
 
 
 def _patterns(value: Value) -> Iterator[bytes]:
-    """The usual encodings: as text, in base64, and for a number in four bytes or more, in both orders.
+    """Yield patterns for common encodings: text, base64, and 4-byte or 8-byte integers in both byte orders.
 
-    A value of one character has none, because its bytes are everywhere.
+    A one-character value has none, because it would match everywhere.
     """
     text = str(value).encode(errors="replace")
     if type(value) not in (int, str) or len(text) < 2:
@@ -203,9 +207,9 @@ def _after_key(key: Value, value: Value) -> list[bytes]:
     return [rb"\b%b\W{1,10}(?i:(?:v|val|value)\W{1,4})?%b\b" % (key_bytes, value_bytes)]
 
 
-def _byte_before(found: re.Match[bytes]) -> bytes:
-    return found.string[max(0, found.start() - 1) : found.start()]
+def _byte_before(match: re.Match[bytes]) -> bytes:
+    return match.string[max(0, match.start() - 1) : match.start()]
 
 
-def _quoted(found: re.Match[bytes]) -> str:
-    return f"(`{around(found.string, found.start(), min(found.end(), found.start() + 24))}`)"
+def _quoted(match: re.Match[bytes]) -> str:
+    return f"(`{around(match.string, match.start(), min(match.end(), match.start() + 24))}`)"

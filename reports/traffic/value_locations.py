@@ -1,7 +1,7 @@
-"""Where the value of a missed write was when it was acknowledged, and when it was missed.
+"""Determines which servers and files had a missed write's value at its acknowledgement and at the failure.
 
-A search for bytes can miss a value. So "nobody had it" needs more than a search in vain: either no bytes at all had
-moved, or the value was found in its usual form elsewhere.
+A byte search can miss a value, so an empty result does not prove that no server had it. That claim also requires that
+no bytes were transferred at all, or that the value was found in its usual form elsewhere.
 """
 
 from collections.abc import Iterator, Sequence, Set
@@ -20,7 +20,7 @@ from .value_flow import Way
 
 @dataclass(frozen=True)
 class Whereabouts:
-    """The `server`, one of `servers`, sent its acknowledgement of the `write` at the time `acknowledged`."""
+    """The locations of a written value. `server` sent the acknowledgement of `write` at the time `acknowledged`."""
 
     traffic: Traffic
     way: Way
@@ -39,51 +39,51 @@ class Whereabouts:
 
     @property
     def was_copied(self) -> bool:
-        """Whether another server had it in a file when it was acknowledged."""
+        """Whether another server had the value in a file at the acknowledgement."""
         return any(self.files(each, self.acknowledged) for each in self._reached(self.acknowledged))
 
     @cached_property
     def copies(self) -> list[Transfer]:
-        """For each other server, the first transfer with the value from a server that arrived, or else the first."""
-        passed = [each for each in self.way.sent if each.src in self.servers and each.dst != self.server]
-        passed.sort(key=lambda each: (each in self._lost, each.sent if each in self._lost else each.arrived))
-        return sorted({each.dst: each for each in reversed(passed)}.values(), key=lambda each: each.dst)
+        """For each other server, the first peer transfer that delivered the value, or else the first lost one."""
+        forwarded = [each for each in self.way.sent if each.src in self.servers and each.dst != self.server]
+        forwarded.sort(key=lambda each: (each in self._lost, each.sent if each in self._lost else each.arrived))
+        return sorted({each.dst: each for each in reversed(forwarded)}.values(), key=lambda each: each.dst)
 
     def at_acknowledgement(self, kills: Set[str]) -> list[str]:
-        """Such as `received by n2` and `synced by no server`. `kills` are the families of the later kills."""
+        """Return facts such as `received by n2` and `synced by no server`. `kills` are the later kills' fault types."""
         return [*self._on_other_servers(), *self._on_disk(kills)]
 
     def has_not_reached(self, server: str, time: int) -> bool:
-        """Whether the value was seen on its way to other servers, but had not reached this one by that time."""
+        """Return whether the value was seen in peer traffic, but had not reached this server by `time`."""
         return bool(self.copies) and server in self.servers and server not in (self.server, *self._reached(time))
 
     def files(self, server: str, time: int) -> dict[str, FileCall]:
-        """The files to which a server had written the value by a time, by their names then, each with the write."""
-        writes, found = {*self._writes(server)}, dict[str, FileCall]()
+        """Map each file to which the server had written the value by `time`, under its name then, to that write."""
+        writes, by_path = {*self._writes(server)}, dict[str, FileCall]()
         for call in self.calls(server, time):
             if call in writes:
-                found.setdefault(call.path, call)
-            elif call.call == "rename" and call.path in found:
-                found.setdefault(call.new_path, found.pop(call.path))
-        return found
+                by_path.setdefault(call.path, call)
+            elif call.call == "rename" and call.path in by_path:
+                by_path.setdefault(call.new_path, by_path.pop(call.path))
+        return by_path
 
     def calls(self, server: str, time: int) -> list[FileCall]:
-        """A server's calls on files from the request to a time."""
-        own = (each for each in self.traffic.file_calls if each.server == server and not each.is_stopped)
-        return [each for each in own if self._received <= each.time <= time]
+        """Return a server's file system calls from the request's arrival until `time`."""
+        server_calls = (each for each in self.traffic.file_calls if each.server == server and not each.is_stopped)
+        return [each for each in server_calls if self._received <= each.time <= time]
 
     def has_synced(self, server: str, time: int) -> bool:
-        """Whether the server had written the value to a file and then synced that file, by a time."""
+        """Return whether the server had written the value to a file and then synced that file, by `time`."""
         writes, paths = {*self._writes(server)}, set[str]()
         for call in self.calls(server, time):
             if call in writes or (call.call == "rename" and call.path in paths):
-                paths |= {call.new_path or call.path, ""}  # "" stands for all files
+                paths |= {call.new_path or call.path, ""}  # A sync with the path "" covers all files.
             elif call.path in paths and _is_synced_by(call, time):
                 return True
         return False
 
     def has_synced_nothing(self, server: str, time: int) -> bool:
-        """Whether no sync of the server lies between the request and a time."""
+        """Return whether the server completed no sync between the request's arrival and `time`."""
         return not any(_is_synced_by(call, time) for call in self.calls(server, time))
 
     def _on_other_servers(self) -> Iterator[str]:
@@ -93,11 +93,15 @@ class Whereabouts:
             if is_ignored:
                 yield f"found only in a file of {self.server}"
         elif self._is_alone:
-            is_asked = any(each.dst != self.server for each in self._requests)
-            yield f"replicated by {self.server} to no server" if is_asked else "received by no other server"
+            client_contacted_others = any(each.dst != self.server for each in self._requests)
+            yield (
+                f"replicated by {self.server} to no server"
+                if client_contacted_others
+                else "received by no other server"
+            )
 
     def _on_disk(self, kills: Set[str]) -> Iterator[str]:
-        """A plain kill keeps what was written without a sync, so a missing sync does not explain it."""
+        """Describe the value's durability. A plain kill keeps unsynced writes, so a missing sync is irrelevant then."""
         time, synced = self.acknowledged, self._synced_at(self.acknowledged)
         if not kills or (kills == {"kill"} and not synced and self.calls(self.server, time)):
             return
@@ -112,10 +116,12 @@ class Whereabouts:
 
     @property
     def _is_alone(self) -> bool:
-        passed = [each for each in self._between_servers if each.src == self.server and each.sent >= self._received]
-        is_on_its_way = any(each.src == self.server and each.sent <= self.acknowledged for each in self.way.sent)
-        is_readable = bool(self.copies) and all(is_text(each.data) and len(each.data) == each.size for each in passed)
-        return len(self.servers) > 1 and (not passed or is_on_its_way or is_readable)
+        forwarded = [each for each in self._between_servers if each.src == self.server and each.sent >= self._received]
+        is_in_flight = any(each.src == self.server and each.sent <= self.acknowledged for each in self.way.sent)
+        is_readable = bool(self.copies) and all(
+            is_text(each.data) and len(each.data) == each.size for each in forwarded
+        )
+        return len(self.servers) > 1 and (not forwarded or is_in_flight or is_readable)
 
     def _reached(self, time: int) -> list[str]:
         return [each.dst for each in self.copies if each.arrived <= time and each not in self._lost]
@@ -124,11 +130,11 @@ class Whereabouts:
         return [each for each in self.servers if self.has_synced(each, time)]
 
     def _writes(self, server: str) -> list[FileCall]:
-        """Before the value has reached a server, its bytes there mean something else."""
-        own = [each for each in self.way.stored if each.server == server]
+        """Return the server's writes of the value. Matches before the value reached the server are coincidental."""
+        server_writes = [each for each in self.way.stored if each.server == server]
         if server == self.server or not self.copies:
-            return own
-        return [each for each in own if server in self._reached(each.time)]
+            return server_writes
+        return [each for each in server_writes if server in self._reached(each.time)]
 
     @cached_property
     def _between_servers(self) -> list[Transfer]:
@@ -138,8 +144,8 @@ class Whereabouts:
 
     @cached_property
     def _requests(self) -> list[Transfer]:
-        own = (each for each in self.traffic.transfers if each.src == self.write.node)
-        return [each for each in own if self.write.invoked <= each.sent <= self.acknowledged]
+        from_client = (each for each in self.traffic.transfers if each.src == self.write.node)
+        return [each for each in from_client if self.write.invoked <= each.sent <= self.acknowledged]
 
     @cached_property
     def _received(self) -> int:

@@ -41,7 +41,7 @@ class OperationRow(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Interval(msgspec.Struct, frozen=True):
-    """A fault, whose `name` is its family, or the status of one server: `leader`, another `role`, or `stopped`."""
+    """A time interval. `name` is a fault type, or a server's status: `leader`, `role` (any other) or `stopped`."""
 
     name: str
     text: str
@@ -62,7 +62,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     """The text of each time, if a history file has dates or plain numbers."""
     operations: list[OperationRow]
     operations_span: tuple[int, int]
-    """The part of the run of which every operation is included."""
+    """The time range in which no operation is omitted."""
     counterexample: list[int]
     culprit: int | None
     is_stuck: bool
@@ -73,19 +73,25 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, is_redacted: bool = False) -> RunData:
-    """Of a long run, only the operations and log lines around the failure are included."""
+    """Collect the viewer's data. For a long run, include only the operations and log lines around the failure."""
     record, history = run.record, run.history
     clock = format_of(history, record.started_at)
     times = [record.started_at, record.ended_at, *(event.time for event in trace.events)]
     start, end = min(times), max(times)
 
-    everything = history.operations
-    window = _window(run, [operation.invoked for operation in everything], MOST_OPERATIONS)
-    proof = [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
+    all_operations = history.operations
+    window = _window(run, [operation.invoked for operation in all_operations], MOST_OPERATIONS)
+    counterexample_indices = (
+        [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
+    )
     culprit = run.violation.operation if run.violation else None
-    unresolved = _unresolved(everything[: window.start], counterexample)
-    included = {culprit, *proof, *(operation.index for operation in (*unresolved, *everything[window]))}
-    operations = _operation_rows(run, [operation for operation in everything if operation.index in included])
+    unresolved = _unresolved(all_operations[: window.start], counterexample)
+    included = {
+        culprit,
+        *counterexample_indices,
+        *(operation.index for operation in (*unresolved, *all_operations[window])),
+    }
+    operations = _operation_rows(run, [operation for operation in all_operations if operation.index in included])
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
 
     faults = list(_faults(run, end))
@@ -97,10 +103,10 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
         operations=operations,
         operations_span=(
-            everything[window.start].invoked if window.start else start,
-            everything[window.stop].invoked if window.stop < len(everything) else end,
+            all_operations[window.start].invoked if window.start else start,
+            all_operations[window.stop].invoked if window.stop < len(all_operations) else end,
         ),
-        counterexample=proof,
+        counterexample=counterexample_indices,
         culprit=culprit,
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
         roles=list(_roles(run, faults)),
@@ -110,17 +116,17 @@ def run_data(run: CheckedRun, trace: Trace, counterexample: Evidence | None, *, 
     )
 
 
-def _window(run: CheckedRun, times: Sequence[int], most: int) -> slice:
-    """Up to `most` items, three quarters of them before the failure. A passing run shows its first items."""
+def _window(run: CheckedRun, times: Sequence[int], limit: int) -> slice:
+    """Select up to `limit` items, three quarters of them before the failure. A passing run shows its first items."""
     if run.violation is None:
-        return slice(0, most)
+        return slice(0, limit)
     failure = len(times) if run.violated_at is None else bisect_right(times, run.violated_at)
-    first = max(0, min(failure - most * 3 // 4, len(times) - most))
-    return slice(first, first + most)
+    first = max(0, min(failure - limit * 3 // 4, len(times) - limit))
+    return slice(first, first + limit)
 
 
 def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
-    """Earlier operations on the counterexample's keys that got no response, so they may still take effect."""
+    """Return earlier operations on the counterexample's keys that got no response, so they may still take effect."""
     keys = {operation.key for operation in counterexample.operations} if counterexample else set()
     return [each for each in earlier if each.outcome == "info" and each.key in keys][-MOST_UNRESOLVED:]
 
@@ -153,7 +159,7 @@ def _faults(run: CheckedRun, end: int) -> Iterator[Interval]:
 
 
 def _roles(run: CheckedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
-    """A later interval covers an earlier one."""
+    """Yield the servers' roles, then their downtimes. Where intervals overlap, the viewer uses the later one."""
     roles = run.servers.roles if run.servers else ()
     for span in roles:
         name = "leader" if span.role in PRIMARY_ROLES else "role"

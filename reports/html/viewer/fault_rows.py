@@ -25,16 +25,16 @@ class FaultRow:
 
 
 def fault_rows(effects: Sequence[Effect], faults: Sequence[Span], clock: TimeFormat) -> list[FaultRow]:
-    """A run records the `effects` of its faults. A history from elsewhere has only their intervals."""
+    """Build the rows from a run's `effects`, or from `faults` for an imported history, which has no effects."""
     if effects:
         return [_effect_row(effect, clock) for effect in _in_order(effects, faults)]
     return [_span_row(fault, clock) for fault in sorted(faults, key=lambda fault: fault.start)]
 
 
 def _in_order(effects: Sequence[Effect], faults: Sequence[Span]) -> list[Effect]:
-    """The effects with the times that the history has for them, sorted by time; those that never began come last.
+    """Return the effects with their times from the history, in start order. Faults that never began come last.
 
-    In real time a fault is written to the history a little after it was begun. Traces and plots show that time.
+    In real time, a fault is written to the history slightly after it starts. Traces and plots show that later time.
     """
     recorded = {fault.unit: fault for fault in faults}
     timed = [

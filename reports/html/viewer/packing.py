@@ -14,7 +14,7 @@ from .data import RunData
 
 
 def packed(data: RunData) -> str:
-    """Compressed JSON in base64, which has no character with a meaning in HTML."""
+    """Encode the data as gzipped JSON in base64, which needs no escaping in HTML."""
     by_label = sorted(data.rows, key=lambda pair: pair[1].label)
     records = [msgspec.to_builtins(event) | row._asdict() for event, row in by_label]
     names = sorted(set().union(*records) - {"position"})  # The viewer does not link to messages.jsonl.

@@ -1,4 +1,4 @@
-"""The values that the report's templates show of one run. Each is computed only if a template asks for it."""
+"""The view model of one run for the report's templates. Its values are computed on demand."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -31,12 +31,12 @@ from .fault_rows import FaultRow, fault_rows
 from .packing import packed
 
 MOST_COUNTEREXAMPLES: Final = 50
-"""For each checker."""
+"""The maximum number of counterexamples shown per checker."""
 
 
 @dataclass(frozen=True)
 class RunView:
-    """`adapted` is the history as the `checkers` were given it, if that differs from the run's."""
+    """`adapted` is the history that the `checkers` received, if it differs from the run's."""
 
     name: Literal["shrunk", "original"]
     run: CheckedRun
@@ -87,17 +87,17 @@ class RunView:
     def counterexample(self) -> Evidence | None:
         """The counterexample of the headline."""
         culprit = self.run.violation and self.run.violation.operation
-        found = (each for verdict in self.run.verdicts for each in verdict.evidence if each.culprit == culprit)
-        return next(found, None)
+        matching = (each for verdict in self.run.verdicts for each in verdict.evidence if each.culprit == culprit)
+        return next(matching, None)
 
     @cached_property
     def explanations(self) -> list[Explanation]:
-        """The counterexamples in words, the headline's first."""
+        """The formatted counterexamples, starting with the one in the headline."""
         explained: list[Explanation] = []
         for verdict in sorted(self.run.verdicts, key=lambda verdict: self.counterexample not in verdict.evidence):
             ordered = sorted(verdict.evidence, key=lambda each: each is not self.counterexample)
-            shown = replace(verdict, evidence=tuple(ordered[:MOST_COUNTEREXAMPLES]))
-            explained += explanations(shown, self.run.history, self.run.record.started_at)
+            truncated = replace(verdict, evidence=tuple(ordered[:MOST_COUNTEREXAMPLES]))
+            explained += explanations(truncated, self.run.history, self.run.record.started_at)
         return explained
 
     @property
@@ -108,10 +108,10 @@ class RunView:
     def counterexample_timeline(self) -> Markup:
         """The counterexample, and the concurrent operations on its keys."""
         assert self.counterexample is not None
-        proof = self.counterexample.operations
-        first = min((each.invoked for each in proof), default=0)
-        last = max((each.completed or each.invoked for each in proof), default=0)
-        keys = {each.key for each in proof}
+        operations = self.counterexample.operations
+        first = min((each.invoked for each in operations), default=0)
+        last = max((each.completed or each.invoked for each in operations), default=0)
+        keys = {each.key for each in operations}
         begun = (each for each in self.run.history.operations if each.key in keys and each.invoked <= last)
         concurrent = [each for each in begun if (each.completed or each.invoked) >= first]
         axis = replace(self.axis, first=first, last=last)

@@ -18,7 +18,7 @@ _JSDOC: Final = re.compile(r"/\*\*\s.*?\*/\s*", re.DOTALL)
 
 @cache
 def viewer_script() -> str:
-    """Each module runs in its own scope, after the modules that it imports."""
+    """Return the joined script. Each module runs in a separate scope, after the modules that it imports."""
     sources = {path.name: path.read_text("utf-8") for path in sorted(MODULES.glob("*.js"))}
     imports = {name: [module for _, module in _IMPORT.findall(source)] for name, source in sources.items()}
     scopes = (_scope(name, sources[name]) for name in TopologicalSorter(imports).static_order())

@@ -1,4 +1,4 @@
-"""Selects the requests, statements, log lines and faults that bear on a failed check of an application."""
+"""Selects the requests, statements, log lines and faults that are relevant to an application's failed check."""
 
 from collections.abc import Iterator, Sequence
 from statistics import median_low
@@ -28,9 +28,9 @@ MOST_IMPORTANT: Final = 6
 
 
 def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights | None:
-    """Follows the first value that the check printed, or else the rows that it read.
+    """Select the events that involve the first value that the check printed, or else the rows that it read.
 
-    None for an assertion that no decoded request relates to.
+    Return None for an assertion without a related decoded request.
     """
     selection = _selection(observed, failed)
     if failed.is_assertion and not selection.chosen:
@@ -70,7 +70,7 @@ def check_highlights(observed: ExternalTimeline, failed: Finding) -> Highlights 
 
 def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
     operations = [each for each in observed.operations.values() if each.invoked <= failed.time]
-    if failed.is_assertion:  # The check is the test program that has just run, if the assertion is one of its own.
+    if failed.is_assertion:  # If a test program made the assertion, its latest run is treated as the check.
         checker = failed.node
         since = max((each.invoked for each in operations if each.node == checker), default=failed.time)
     else:
@@ -82,7 +82,7 @@ def _selection(observed: ExternalTimeline, failed: Finding) -> Selection:
 
 
 def _requests(observed: ExternalTimeline, selection: Selection) -> Selected:
-    """An immediate response is part of its request's row."""
+    """Select the chosen requests and their responses. An immediate response is part of its request's row."""
     network = observed.network
     side_effects = [each for each in selection.work if each.client in observed.servers.names and _may_write(each)]
     # Without an id, the selection starts with the statements that race, and their reads matter as much.
@@ -117,7 +117,7 @@ def _fields(selection: Selection) -> Iterator[Field]:
 
 
 def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[InjectedFault]:
-    """The faults that delayed or cut off one of the requests, and then the kills of their services."""
+    """Return the faults that delayed or cut off a related request, and the kills of the services involved."""
     work = selection.work
     nodes = {node for each in work for node in (each.client, each.server)}
     faults = [fault for fault in faults if nodes.intersection(fault.targets)]
@@ -149,7 +149,7 @@ def _lines_with(observed: ExternalTimeline, value: str, since: int, *, has_reque
 
 
 def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> Selected:
-    """The last line of each server, if it came after the first fault. It may show that the server gave up."""
+    """Select the servers' last log lines, if they follow the first fault. They may show that a server gave up."""
     if not faults:
         return
     first = min(fault.start for fault in faults)
@@ -160,7 +160,7 @@ def _last_lines(observed: ExternalTimeline, faults: Sequence[InjectedFault]) -> 
 
 
 def _routine(observed: ExternalTimeline, selection: Selection) -> set[object]:
-    """The transfers of handshakes and of the check's retries, and the file system calls of databases."""
+    """Return the least relevant traffic: handshakes, the check's retries, and the file system calls of databases."""
     exchanges = observed.network.exchanges
     routine = {*selection.retries, *(each for each in exchanges if each.is_handshake)}
     transfers = {transfer for each in routine for transfer in each.transfers}

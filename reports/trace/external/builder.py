@@ -35,8 +35,11 @@ from .refs import Ref
 class Highlights:
     """The results of the selection rules.
 
-    `focus` is the time around which the trace is complete; by default, that of the failure. `routine` traffic matters
-    least. Long payloads are shown around their `offsets`, and long result sets by the rows with one of the `words`.
+    Attributes:
+        focus: The time around which the trace is complete. It defaults to the time of the failure.
+        routine: The least relevant traffic.
+        offsets: The position to show in each long payload.
+        words: A long result set is shortened to the rows that contain one of these.
     """
 
     selected: Collection[tuple[Ref, KeyEventReason]]
@@ -90,7 +93,7 @@ class TraceBuilder:
         return with_code(trace, observed.timeline, observed.attribution) if observed.attribution else trace
 
     def excerpt(self) -> Iterator[Entry]:
-        """The rows of the most relevant traffic, for `servers.json`."""
+        """Yield the rows of the most relevant traffic, for `servers.json`."""
         ranks = {id: rank for rank, id in enumerate(self._context.traffic)}
         omitted = 0
         for id, (time, _, subject) in enumerate(self._observed.timeline):
@@ -151,13 +154,16 @@ class TraceBuilder:
         raise TypeError(f"no event for {subject!r}")
 
     def _nearby(self, failure: int, causes: Mapping[int, int]) -> set[int]:
-        """Omits responses that their request's row shows, and an application's traffic before the related requests."""
+        """Return the ids of the context events before the failure.
+
+        Omit responses that their request's row shows, and an application's traffic before the related requests.
+        """
         first = 0 if self._highlights.focus is None else min(self._ids.get(ref, failure) for ref in self._keys)
         ids = {id for id in self._context.nearby() if first <= id < failure}
         return ids - {id for id, cause in causes.items() if cause in ids and self._events[cause].kind == "deliver"}
 
     def _causes(self) -> Iterator[tuple[int, int]]:
-        """Pairs of a delivery and the event that sent its message, and of a completion and its invocation."""
+        """Yield `(effect, cause)` ids: a delivery with its sending event, or a completion with its invocation."""
         for ref, id in self._ids.items():
             effect = None
             if isinstance(ref.subject, Transfer):
@@ -201,7 +207,7 @@ def _log_event(line: LogLine, *, is_reported: bool) -> Event:
 
 
 def _excerpt_event(entry: Entry) -> Event:
-    """An entry that a release up to 0.7 stored. Its text says whether and when a transfer arrived."""
+    """Convert an entry that a release up to 0.7 stored. Its text says whether and when a transfer arrived."""
     if entry.kind == "transfer":
         sends = (Send(entry.node, Message(data=entry.data)),)
         return Event(id=0, time=entry.time, kind="send", node=entry.sender, sends=sends, text=entry.text)

@@ -21,16 +21,16 @@ def conclusions_of(observed: ExternalTimeline, ids: Mapping[Ref, int], analyses:
         return Conclusions()
     fields, required = [], []
     if record.place:
-        blamed = [ids.get(fault.ref) for fault in observed.faults if fault.is_blamed]
-        fields.append(Field(place_label(record.effects), record.place, blamed[-1] if blamed else None))
+        localized_ids = [ids.get(fault.ref) for fault in observed.faults if fault.is_blamed]
+        fields.append(Field(place_label(record.effects), record.place, localized_ids[-1] if localized_ids else None))
     if observed.is_minimal:
-        # Shrinking keeps a fault after the failure if the failure has another name without it. That one is no cause.
+        # Shrinking keeps a later fault if removing it changes the failure's name, but such a fault is not a cause.
         until = record.ended_at if failure.kind == "liveness" else failure.time
         required = [each for each in record.effects if each.started is not None and each.started <= until]
         required.sort(key=lambda each: each.started or 0)
         starts = {fault.unit: fault.start for fault in observed.faults}
-        as_shown = (replace(each, started=starts.get(each.unit, each.started)) for each in required)
-        fields.append(faults_field(as_shown, record.started_at))
+        retimed = (replace(each, started=starts.get(each.unit, each.started)) for each in required)
+        fields.append(faults_field(retimed, record.started_at))
     return Conclusions(
         fields=(*fields, *analyses, *_responses_without_peers(observed, ids), *_missing_data(observed)),
         required_faults=tuple(each.unit for each in required),
@@ -46,7 +46,7 @@ def _missing_data(observed: ExternalTimeline) -> Iterator[Field]:
 
 
 def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int]) -> Iterator[Field]:
-    """Whether a server completed one of the two contradicting operations without hearing from the others."""
+    """Report each of the two conflicting operations that its server completed without a quorum or peer message."""
     violation = observed.run.violation
     if violation is None or violation.contradicts is None or violation.operation is None:
         return
@@ -56,6 +56,6 @@ def _responses_without_peers(observed: ExternalTimeline, ids: Mapping[Ref, int])
         request, outcome = f"{keyed_request(operation)} at {server}", refs.outcome(operation)
         if operation.index in observed.servers.unconfirmed:
             yield Field("Faster than a quorum round trip", request, ids.get(outcome))
-        elif (heard := observed.contacts.unheard_since(server, operation)) is not None:
-            silence = duration(operation.invoked - heard)
+        elif (last_peer_message_at := observed.contacts.unheard_since(server, operation)) is not None:
+            silence = duration(operation.invoked - last_peer_message_at)
             yield Field("No peer message during", f"{request} (the last arrived {silence} earlier)", ids.get(outcome))

@@ -19,7 +19,7 @@ WINDOW: Final = 2_000
 NEIGHBOURS: Final = 12
 """The number of events on each side of a key event."""
 PER_KIND: Final = 300
-"""Outside of the window: the number of fault and role events, of log lines, and of events on the failing key."""
+"""The limit for each category of extra events: faults, roles, log lines, and operations on the failing key."""
 PERIOD: Final = 4
 """A transfer is a repetition if it equals one of this many recent transfers on its link."""
 RARE: Final = 0.05
@@ -27,7 +27,7 @@ RARE: Final = 0.05
 
 
 class Context:
-    """The events around the time `focus`, by their ids. `routine` traffic, such as handshakes, is not ranked."""
+    """Selects event ids around the time `focus`. `routine` traffic, such as handshakes, is not ranked."""
 
     def __init__(
         self, observed: ExternalTimeline, key_ids: Collection[int], focus: int, routine: Collection[object]
@@ -40,13 +40,13 @@ class Context:
         """Transfers and file system calls, the most relevant first."""
 
     def kept(self) -> set[int]:
-        everything, culprit = range(len(self._timeline)), self._observed.run.culprit
+        all_ids, culprit = range(len(self._timeline)), self._observed.run.culprit
         on_key = {each.index for each in self._observed.operations.values() if culprit and each.key == culprit.key}
         operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_key]
         return {
             *self.window,
             *self.traffic,
-            *(id for key in self._key_ids for id in everything[max(0, key - NEIGHBOURS) : key + NEIGHBOURS + 1]),
+            *(id for key in self._key_ids for id in all_ids[max(0, key - NEIGHBOURS) : key + NEIGHBOURS + 1]),
             *self._nearest(operations, PER_KIND),
             *self._nearest(self._faults(), PER_KIND),
             *self._nearest(self._ids("role"), PER_KIND),
@@ -54,7 +54,7 @@ class Context:
         }
 
     def nearby(self) -> set[int]:
-        """The events that `explain` and the JSON output list besides the key events."""
+        """Return the events that `explain` and the JSON output list besides the key events."""
         other_keys = OtherKeys(self._observed)
         traffic = (id for id in self.traffic[:50] if not other_keys.has(self._timeline[id].subject))
         return {*traffic, *self._nearest(self._faults(), 12), *self._log_lines(12)}
@@ -69,7 +69,7 @@ class Context:
         return islice(_around(ids, self._focus, before=3), most)
 
     def _log_lines(self, most: int) -> Iterator[int]:
-        """The nearest lines, and the last earlier one of each pattern, so that a noisy log cannot hide a rare line."""
+        """Return the nearest lines, and the last earlier line of each pattern, so that noise cannot hide a rare line."""
         ids = self._ids("log", "report")
         last_of_pattern = {}
         for id in ids[: bisect_left(ids, self._focus)]:
@@ -78,11 +78,11 @@ class Context:
         return chain(self._nearest(ids, most // 2), sorted(last_of_pattern.values())[-most // 2 :])
 
     def _ranked_traffic(self, routine: Collection[object]) -> list[int]:
-        """Takes turns between the traffic near the failure, near key operations, of rare shapes, and near faults."""
+        """Rank traffic by interleaving four sources: near the focus, near key operations, rare, and near faults."""
         ids = list(self._without_repetitions(routine))
         operations = [id for id in self._key_ids if self._timeline[id].stage in ("invoke", "complete")]
         faults = [id for id in reversed(self._faults()) if id < self._focus]
-        wanted = _in_turn(
+        candidates = _in_turn(
             (_around(ids, self._focus, before=3), 4),
             (_in_turn(*((_around(ids, id), 1) for id in reversed(operations))), 5),
             (self._rare(ids[: bisect_left(ids, self._focus)]), 3),
@@ -91,14 +91,14 @@ class Context:
         ranked = dict.fromkeys(
             id for id in self._key_ids if isinstance(self._timeline[id].subject, Transfer | FileCall)
         )
-        for id in wanted:
+        for id in candidates:
             if len(ranked) >= LONGEST_EXCERPT:
                 break
             ranked[id] = None
         return list(ranked)
 
     def _without_repetitions(self, routine: Collection[object]) -> Iterator[int]:
-        """Skips heartbeats and retry loops, except for their first round after each fault or key event."""
+        """Yield traffic ids. Skip heartbeats and retries, except for their first round after a fault or key event."""
         recent: defaultdict[object, deque[object]] = defaultdict(lambda: deque(maxlen=PERIOD))
         breaks = {*self._key_ids, *self._faults()}
         for id, (_, stage, subject) in enumerate(self._timeline):
@@ -109,13 +109,13 @@ class Context:
             elif isinstance(subject, Transfer) and subject not in routine:
                 on_link = recent[stage, subject.src, subject.dst]
                 decoded = self._observed.network.messages.decoded.get(subject, ())
-                content = [message.fields for message in decoded] or subject.data  # Without the number of an RPC.
+                content = [message.fields for message in decoded] or subject.data  # Ignore the RPC's sequence number.
                 if content not in on_link:
                     on_link.append(content)
                     yield id
 
     def _rare(self, ids: Sequence[int]) -> Iterator[int]:
-        """Rare calls and messages between servers, such as votes. The latest of each shape comes first."""
+        """Return rare file system calls and peer messages, such as votes. The latest of each shape comes first."""
         servers, messages = self._observed.servers.names, self._observed.network.messages
         by_shape: defaultdict[object, list[int]] = defaultdict(list)
         for id in reversed(ids):
@@ -125,18 +125,18 @@ class Context:
             elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
                 decoded = messages.decoded.get(subject)
                 by_shape[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
-        rare = [alike for alike in by_shape.values() if len(alike) <= RARE * len(ids)]
+        rare = [group for group in by_shape.values() if len(group) <= RARE * len(ids)]
         return (id for turn in zip_longest(*rare) for id in turn if id is not None)
 
 
 def _around(ids: Sequence[int], middle: int, before: int = 1) -> Iterator[int]:
-    """The ids from the `middle` outwards, with `before` earlier ones for each later one."""
+    """Order the ids from `middle` outwards, with `before` earlier ones for each later one."""
     split = bisect_left(ids, middle)
     return (ids[index] for index in _in_turn((range(split - 1, -1, -1), before), (range(split, len(ids)), 1)))
 
 
 def _in_turn(*sources: tuple[Iterable[int], int]) -> Iterator[int]:
-    """Takes the given number of items from each source in turn, until all are empty."""
+    """Interleave `(source, share)` pairs, taking `share` items from each source per round."""
     iterators = [(iter(source), share) for source, share in sources]
     while taken := [item for source, share in iterators for item in islice(source, share)]:
         yield from taken

@@ -1,4 +1,4 @@
-"""When each fault took effect and ended, and the events for both."""
+"""Determines when each fault took effect and ended, and builds the events for both."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -25,7 +25,7 @@ MOST_LOSSES: Final = 20
 class InjectedFault(Span):
     """A fault that had targets. A power failure starts when the power fails, `disk_stall` after its injection.
 
-    `place` is its crash point or stall point. It `is_blamed` if reruns have shown that the failure depends on that.
+    `place` is its crash point or suspension point. `is_blamed` means that reruns localized the failure to that point.
     """
 
     disk_stall: int = 0
@@ -63,7 +63,7 @@ def injected_faults(
     power_failures: Mapping[int | None, int] | None = None,
     blamed: Collection[int] = (),
 ) -> list[InjectedFault]:
-    """The faults in the order of their starts. `power_failures` has the time of each power failure, by its unit."""
+    """Return the faults in start order. `power_failures` maps a fault id to the time at which the power failed."""
     by_unit: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
     faults = []
     for span in spans(history.nemesis, effects):
@@ -81,7 +81,7 @@ def injected_faults(
 
 
 def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]]:
-    """The events that end each fault. A paused server that is then killed comes back at the end of the kill."""
+    """Map each fault to the events that end it. A paused server that is then killed recovers when the kill ends."""
     stops = sorted((fault for fault in faults if fault.family in STOPS), key=lambda fault: fault.injected)
     holders: defaultdict[InjectedFault, list[InjectedFault]] = defaultdict(list)
     released: defaultdict[InjectedFault, set[str]] = defaultdict(set)
@@ -125,7 +125,7 @@ def end_event(end: FaultEnd, time: int) -> Event:
 
 
 def loss_text(loss: Loss) -> str:
-    """For example `1 sector; oldest change 851 ms earlier`."""
+    """Describe lost data, as in `1 sector; oldest change 851 ms earlier`."""
     parts = [loss.what or "unsynced changes"]
     if loss.age is not None:
         parts.append(f"oldest change {duration(loss.age)} earlier")
@@ -151,8 +151,8 @@ def _event(
 
 
 def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
-    if place := fault.place:
-        yield "location", f"{place.server}{' (recovering)' if place.in_recovery else ''}: {place.words}"
+    if point := fault.place:
+        yield "location", f"{point.server}{' (recovering)' if point.in_recovery else ''}: {point.words}"
     for loss in fault.losses[:MOST_LOSSES]:
         yield f"lost in {loss.server}/{loss.path}", loss_text(loss)
     if fault.losses[MOST_LOSSES:]:
@@ -160,7 +160,7 @@ def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
 
 
 def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[InjectedFault]) -> InjectedFault:
-    """The fault whose end lets a stopped server run again. A later kill or pause takes over from an earlier one."""
+    """Return the fault whose end lets a stopped server run again. A later kill or pause supersedes an earlier one."""
     for later in (each for each in later_stops if server in each.targets):
         if fault.stop is not None and later.injected >= fault.stop:
             break
@@ -171,6 +171,6 @@ def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[Inject
 
 
 def _is_preempted(fault: InjectedFault, faults: Sequence[InjectedFault]) -> bool:
-    """Whether other faults stopped all its servers during the disk stall, so that the power never failed."""
+    """Return whether other faults stopped all targets during the disk stall, so that the power never failed."""
     during = (each for each in faults if each.family in STOPS and fault.injected < each.injected < fault.start)
     return bool(fault.disk_stall) and {name for each in during for name in each.targets}.issuperset(fault.targets)

@@ -25,7 +25,7 @@ MOST_EARLIER_FAULTS: Final = 6
 
 
 def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFault] = ()) -> Selected:
-    """The events that the rule for this kind of failure selects. The traffic may show that faults were `involved`."""
+    """Apply the selection rule for this kind of failure. `involved` are the faults that the traffic implicates."""
     failure = observed.failure
     if failure is None:
         return
@@ -40,7 +40,7 @@ def failure_events(observed: ExternalTimeline, involved: Collection[InjectedFaul
 
 
 def key_events(observed: ExternalTimeline, selected: Iterable[tuple[Ref, KeyEventReason]]) -> dict[Ref, KeyEventReason]:
-    """The selected events with the failure, and the events without which they would mislead, such as restarts."""
+    """Complete the selection with the failure, the required faults, and necessary context such as restarts."""
     if observed.failure_ref is None:
         return {}
     keys = {observed.failure_ref: KeyEventReason("failure", ESSENTIAL)}
@@ -88,15 +88,18 @@ def _counterexample(observed: ExternalTimeline, evidence: Evidence, involved: Co
 
 
 def _logged_during(observed: ExternalTimeline, operation: Operation) -> Selected:
-    """The server's last lines before its response. They may show an election that the role polling has missed."""
-    own = (line for line in observed.servers.logs if line.server == observed.server_of(operation))
-    during = [line for line in own if operation.invoked <= line.time <= refs.outcome(operation).time]
+    """Select the server's last log lines before its response. They may show an election that role polling missed."""
+    server_lines = (line for line in observed.servers.logs if line.server == observed.server_of(operation))
+    during = [line for line in server_lines if operation.invoked <= line.time <= refs.outcome(operation).time]
     for line, rank in zip(reversed(during), (RELEVANT, CONTEXT), strict=False):
         yield refs.log(line), KeyEventReason("logged during the operation", rank)
 
 
 def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Selected:
-    """A read that fills a cache too late returns a valid result itself, so no counterexample contains it."""
+    """Select the last operation on the key that was pending during each suspension at the race location.
+
+    For example, a read that fills a cache too late returns a valid result, so no counterexample contains it.
+    """
     on_key = [each for each in observed.operations.values() if each.key == culprit.key]
     for stall in observed.faults:
         if stall.family == "stall" and stall.is_blamed and stall.stop and stall.start <= observed.failed_at:
@@ -108,7 +111,7 @@ def _pending_during_stalls(observed: ExternalTimeline, culprit: Operation) -> Se
 
 
 def _unserved_requests(observed: ExternalTimeline, since: int) -> Selected:
-    """The server at which clients failed for the longest time, and its last faults."""
+    """Select the first failed request, last faults and elections for the server at which clients waited longest."""
     failed = [each for each in observed.operations.values() if each.invoked >= since and each.outcome != "ok"]
     waited: Counter[str] = Counter()
     for operation in [each for each in failed if observed.server_of(each)] or failed:
@@ -174,7 +177,7 @@ def _required_faults(observed: ExternalTimeline, until: int) -> Selected:
 
 
 def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) -> Selected:
-    """The file system calls that a kill cut short, and the start of the recovery."""
+    """Select the last file system calls before a kill, and the first ones of the recovery."""
     calls = [call for call in observed.traffic.file_calls if call.server == server]
     before = [call for call in calls if call.time <= kill.start]
     for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
@@ -184,7 +187,10 @@ def _calls_around(observed: ExternalTimeline, kill: InjectedFault, server: str) 
 
 
 def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEventReason], until: int) -> Selected:
-    """An end has the rank of its fault, so that no output shows a server at work that it has shown as stopped."""
+    """Select the ends of blocking faults, and errors logged after restarts.
+
+    An end gets the rank of its fault, so that no output shows activity on a server that still appears to be stopped.
+    """
     for fault, key in faults.items():
         if fault.family in BLOCKING:
             yield from ((end, KeyEventReason("end of a fault", key.rank)) for end in observed.fault_ends[fault])
@@ -194,7 +200,7 @@ def _recoveries(observed: ExternalTimeline, faults: dict[InjectedFault, KeyEvent
 
 
 def _invocations(observed: ExternalTimeline, keys: dict[Ref, KeyEventReason]) -> Selected:
-    """The invocations of the selected operations. They matter more if another key event is concurrent."""
+    """Select the invocations of the selected operations. They rank higher if another key event is concurrent."""
     for ref, key in keys.items():
         if ref.stage == "complete" and isinstance(ref.subject, int):
             invocation = refs.invocation(observed.operations[ref.subject])

@@ -1,4 +1,4 @@
-"""Formats log lines, and finds those in which a restarted server reports damaged data."""
+"""Formats log lines, and finds the lines in which a restarted server reports damaged data."""
 
 import json
 import re
@@ -21,23 +21,26 @@ _TIMESTAMPS: Final = ("ts", "time", "timestamp")
 
 
 def recovery_error(kill: InjectedFault, logs: Sequence[LogLine], until: int) -> LogLine | None:
-    """The first line about damaged data after the restart, or else about other trouble. Familiar lines do not count."""
+    """Return the first line about damaged data after the restart. If the kill damaged files, fall back to any error.
+
+    Network errors, and lines whose pattern also occurred before the kill, do not count.
+    """
     if kill.stop is None:
         return None
-    own = [line for line in logs if line.server in kill.targets]
-    familiar = {pattern_of(line) for line in own if line.time <= kill.start}
-    new = [line for line in own if kill.stop <= line.time <= min(until, kill.stop + STARTUP)]
+    target_lines = [line for line in logs if line.server in kill.targets]
+    familiar = {pattern_of(line) for line in target_lines if line.time <= kill.start}
+    new = [line for line in target_lines if kill.stop <= line.time <= min(until, kill.stop + STARTUP)]
     new = [line for line in new if pattern_of(line) not in familiar and not _has(_NETWORK, line)]
-    wanted = (_DAMAGE, _TROUBLE) if kill.harms_files else (_DAMAGE,)
+    patterns = (_DAMAGE, _TROUBLE) if kill.harms_files else (_DAMAGE,)
     return min(
-        (line for line in new if any(_has(words, line) for words in wanted)),
-        key=lambda line: [not _has(words, line) for words in wanted],
+        (line for line in new if any(_has(pattern, line) for pattern in patterns)),
+        key=lambda line: [not _has(pattern, line) for pattern in patterns],
         default=None,
     )
 
 
 def pattern_of(line: LogLine) -> str:
-    """The line without the words that contain digits."""
+    """Return the line without the words that contain digits."""
     return re.sub(r"\S*\d\S*", "", log_text(line.text))
 
 
@@ -55,5 +58,5 @@ def log_text(line: str) -> str:
     return line.rstrip()
 
 
-def _has(words: str, line: LogLine) -> bool:
-    return bool(re.search(words, line.text, re.IGNORECASE))
+def _has(pattern: str, line: LogLine) -> bool:
+    return bool(re.search(pattern, line.text, re.IGNORECASE))

@@ -33,7 +33,7 @@ MAX_FIELDS: Final = 40
 
 
 class Network:
-    """A message is one event, at its delivery. A message that arrives in pieces is delivered with the last."""
+    """Turns transfers into events. A message that arrives in pieces is one event, at the time of its last piece."""
 
     def __init__(self, traffic: Traffic, messages: Messages, faults: Sequence[Span]) -> None:
         self.messages = messages
@@ -47,7 +47,7 @@ class Network:
                 self._decoded[transfer].append(exchange)
 
     def is_message(self, transfer: Transfer) -> bool:
-        """Whether the transfer has an event. Control frames and the first pieces of a message have none."""
+        """Return whether the transfer has an event. Control frames and the earlier pieces of a message have none."""
         return transfer not in self.messages.control and self.messages.last_piece(transfer) == transfer
 
     def refs(self) -> Iterator[Ref]:
@@ -57,7 +57,7 @@ class Network:
         yield from map(refs.file_call, self._traffic.file_calls)
 
     def refs_of(self, subject: Transfer | FileCall) -> list[Ref]:
-        """The send is a separate event if the delivery alone would suggest a wrong order.
+        """Return the subject's events. A send gets a separate event if the delivery alone would suggest a wrong order.
 
         For example, a server may respond before it syncs or is killed, and the response arrives afterwards.
         """
@@ -75,7 +75,7 @@ class Network:
         return [refs.delivery(transfer)]
 
     def immediate_response(self, request: Transfer) -> Transfer | None:
-        """The response to a decoded request, if it was the server's next message and was not held up."""
+        """Return the response to a decoded request, if it was the server's next message and was not delayed."""
         exchanges = self._decoded.get(request, ())
         if not exchanges or any(each.client != request.src or each.is_disturbed for each in exchanges):
             return None
@@ -87,7 +87,7 @@ class Network:
         return None if is_interleaved or _any_between(self._fault_times, *waiting) else response
 
     def event(self, ref: Ref, transfer: Transfer, offset: int, words: Collection[str]) -> Event:
-        """A long payload is shown around `offset`, and a long result set by its rows with one of the `words`."""
+        """Build an event. Shorten a long payload around `offset`, and a result set to rows with one of the `words`."""
         message, details = self._message(transfer, offset, words), dict(self._details(transfer))
         if ref.stage == "send":
             sends = (Send(transfer.dst, message),)
@@ -161,7 +161,7 @@ class Network:
             if self.is_message(transfer):
                 times[transfer.src].append(transfer.sent)
                 times[transfer.dst].append(transfer.arrived)
-        return {node: sorted(own) for node, own in times.items()}
+        return {node: sorted(node_times) for node, node_times in times.items()}
 
 
 def file_event(call: FileCall, offset: int) -> Event:

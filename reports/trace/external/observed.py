@@ -1,4 +1,4 @@
-"""Everything that was recorded of a run from the outside, on one timeline."""
+"""Merges all external observations of a run into one timeline."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -78,7 +78,7 @@ class ExternalTimeline:
         return fault_ends(self.faults)
 
     def effective_faults(self, until: int) -> list[InjectedFault]:
-        """The faults up to a time that had an effect or are required."""
+        """Return the faults up to a time that had an effect or are required."""
         idle = {effect.unit for effect in self.run.record.effects if not (effect.count or self.is_minimal)}
         return [fault for fault in self.faults if fault.unit not in idle and fault.start <= until]
 
@@ -131,14 +131,15 @@ class ExternalTimeline:
         yield from map(refs.log, self.servers.logs)
         yield from map(refs.report, self.servers.events)
         yield from (ref for ref in self.network.refs() if ref.time >= 0)
-        yield from (Ref(each.time, "file", each) for each in self.servers.excerpt)  # of a run stored without a trace
+        # Only for a run that was stored without a trace.
+        yield from (Ref(each.time, "file", each) for each in self.servers.excerpt)
         yield from (Ref(each.time, "other", each) for each in record.findings)
         yield from (Ref(each.time, "other", each) for each in record.crashes)
         if self.failure_ref and self.failure_ref.subject is self.run.violation:
             yield self.failure_ref
 
     def _order(self, ref: Ref) -> tuple[int, int]:
-        """Something that ends at the time of its start must still end after it."""
+        """Return the sort key. An end that has the same time as its start must still sort after it."""
         match ref:
             case (_, "complete", int(index)):
                 start = self.operations[index].invoked

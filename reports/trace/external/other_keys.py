@@ -1,4 +1,4 @@
-"""Recognizes the traffic of operations on other keys than the key of the counterexample."""
+"""Recognizes traffic that belongs to keys other than the counterexample's."""
 
 import re
 
@@ -11,7 +11,7 @@ from .observed import ExternalTimeline
 
 
 class OtherKeys:
-    """Has no traffic unless the failure concerns exactly one key."""
+    """The traffic on other keys. It is empty unless the failure concerns exactly one key."""
 
     def __init__(self, observed: ExternalTimeline) -> None:
         evidence = observed.failure.evidence if observed.failure else None
@@ -23,7 +23,7 @@ class OtherKeys:
         self._writes = set(filter(None, writes))
 
     def has(self, subject: object) -> bool:
-        """Whether this is a request or a response on another key, or contains another key and a value written to it."""
+        """Return whether this is a request or response on another key, or contains such a key with a written value."""
         if not isinstance(subject, Transfer | FileCall):
             return False
         words = _words(subject.data.decode(errors="replace"))

@@ -26,8 +26,9 @@ Stage = Literal[
     "server fault",
     "other",
 ]
-"""In the order of simultaneous events. Data that is sent before a sync leaves when the sync starts, and a kill at a
-crash point has the time of the server's last calls."""
+"""Simultaneous events sort in this order. Ties are common: data that is sent before a sync leaves when the sync starts,
+and a kill at a crash point has the time of the server's last calls.
+"""
 
 
 class Ref(NamedTuple):
@@ -47,7 +48,7 @@ def invocation(operation: Operation) -> Ref:
 
 
 def outcome(operation: Operation) -> Ref:
-    """The completion of an operation, or its invocation if it never completed."""
+    """Refer to the completion of an operation, or to its invocation if it never completed."""
     if operation.completed is None:
         return invocation(operation)
     return Ref(operation.completed, "complete", operation.index)
@@ -74,7 +75,7 @@ def log(line: LogLine) -> Ref:
 
 
 def report(line: LogLine) -> Ref:
-    """An event that a server reported through an assertion library."""
+    """Refer to an event that a server reported through an assertion library."""
     return Ref(line.time, "report", line)
 
 

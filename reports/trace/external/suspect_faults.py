@@ -1,4 +1,4 @@
-"""Selects the faults and leader changes that most likely bear on a counterexample."""
+"""Selects the faults and leader changes that are most likely relevant to a counterexample."""
 
 from collections.abc import Collection, Sequence
 from typing import Final
@@ -24,7 +24,7 @@ ELECTION: Final = SECOND
 def faults_and_failovers(
     observed: ExternalTimeline, operations: Sequence[Operation], involved: Collection[InjectedFault]
 ) -> Selected:
-    """The last of the `operations` has the invalid result."""
+    """Select the suspects for a counterexample. The last of the `operations` must be the one with the invalid result."""
     failovers = _failovers(observed, [observed.server_of(each) for each in operations], *_extent(operations))
     for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
         yield fault.ref, KeyEventReason("fault near the counterexample", RELEVANT if index else IMPORTANT)
@@ -35,21 +35,21 @@ def faults_and_failovers(
 
 
 def elections(observed: ExternalTimeline, servers: Sequence[str]) -> list[RoleSpan]:
-    """The new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
+    """Return the new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
     groups = {observed.groups.get(server) for server in servers if server}
     kills = [fault for fault in observed.faults if fault.family in KILLS]
-    found, last_seen = [], dict[str, int]()
+    leaders, last_seen = [], dict[str, int]()
     for span, previous in observed.previous_roles.items():
         since, last_seen[span.server] = last_seen.get(span.server, 0), span.end
         if span.role in PRIMARY_ROLES and (not groups or observed.groups.get(span.server) in groups):
             has_restarted = any(span.server in kill.targets for kill in active(kills, since, span.start))
             if previous != span.role or has_restarted:
-                found.append(span)
-    return found
+                leaders.append(span)
+    return leaders
 
 
 def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
-    """The first and the last election between two times, or else the last one under a fault of that time."""
+    """Return the first and last election in the period, or else the last earlier one during an overlapping fault."""
     leaders = elections(observed, servers)
     between = [each for each in leaders if first < each.start <= last]
     between = [each for each in between if each is not leaders[0]] or between
@@ -59,7 +59,7 @@ def _failovers(observed: ExternalTimeline, servers: Sequence[str], first: int, l
 
 
 def _deposing(observed: ExternalTimeline, leader: RoleSpan) -> list[InjectedFault]:
-    """The last fault that stopped or cut off the group's previous leader until shortly before the election."""
+    """Return at most one fault that stopped or isolated the group's previous leader shortly before the election."""
     group = observed.groups.get(leader.server)
     peers = (span for span in observed.previous_roles if observed.groups.get(span.server) == group)
     earlier = [span for span in peers if span.role in PRIMARY_ROLES and span.start < leader.start]
@@ -75,7 +75,11 @@ def _suspects(
     failovers: Sequence[RoleSpan],
     involved: Collection[InjectedFault],
 ) -> list[InjectedFault]:
-    """The likeliest first: data losses, stops of the responding server, and the fault during the last failover."""
+    """Return the suspect faults, most likely first.
+
+    The order is: faults that reruns or the traffic implicate, data losses, a stop of the responding server, and the
+    fault during the last failover.
+    """
     *others, culprit = operations
     first, last = _extent(operations)
     server = observed.server_of(culprit)
@@ -86,10 +90,10 @@ def _suspects(
     losses[1:] = sorted(losses[1:], key=lambda each: "(torn" not in each.detail)[:1]
     stops = [each for each in recent if each.family in STOPS and server in each.targets]
     at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
-    blamed = [each for each in earlier if each.is_blamed or each in involved]
-    likely = list(dict.fromkeys((*blamed, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
+    implicated = [each for each in earlier if each.is_blamed or each in involved]
+    likely = list(dict.fromkeys((*implicated, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
     if len(likely) >= FEWEST_FAULTS:
-        return likely[: max(MOST_SUSPECTS, len(blamed) + 1)]
+        return likely[: max(MOST_SUSPECTS, len(implicated) + 1)]
 
     kills = [each for each in earlier if each.family in KILLS and (server in each.targets or not server)]
     last_kill = [] if others and during else kills[-1:]
@@ -102,5 +106,5 @@ def _extent(operations: Sequence[Operation]) -> tuple[int, int]:
 
 
 def _by_weight(faults: Sequence[InjectedFault]) -> list[InjectedFault]:
-    """Stops and partitions first, then other faults on servers; of each kind, the latest first."""
+    """Sort stops and partitions first, then other faults on servers. Within each class, the latest comes first."""
     return sorted(faults, key=lambda each: (each.family not in (*STOPS, "partition"), not each.targets, -each.start))

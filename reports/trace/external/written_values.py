@@ -25,7 +25,7 @@ from .refs import Selected
 MOST_FOLLOWED: Final = 2
 
 CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
-"""The directed links that each fault affects, by its unit."""
+"""The directed links that each fault affects, by fault id."""
 
 
 class WrittenValues:
@@ -64,7 +64,7 @@ class WrittenValues:
         return list(filter(None, trails))
 
     def blocking_faults(self) -> Iterator[InjectedFault]:
-        """The faults that held the missed value up on its way to another server."""
+        """Yield the faults that delayed the missed value's replication to another server."""
         if not self._missed:
             return
         for copy in self._missed.copies:
@@ -93,7 +93,7 @@ class WrittenValues:
             yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
 
     def fields(self) -> Iterator[Field]:
-        """Where the missed value was when it was acknowledged, and which file lost it."""
+        """Report where the missed value was when it was acknowledged, and which file lost it."""
         missed = self._missed
         if missed is None:
             return
@@ -106,7 +106,7 @@ class WrittenValues:
             loss
             for kill in kills
             for loss in sorted(kill.losses, key=lambda loss: loss.server != missed.server)
-            # A directory that loses its name takes its files with it.
+            # Losing a directory entry also loses the files below it.
             if any(PurePosixPath(path).is_relative_to(loss.path) for path in missed.files(loss.server, kill.start))
         )
         if loss := next(losses, None):
@@ -114,7 +114,7 @@ class WrittenValues:
 
     @cached_property
     def _missed(self) -> Whereabouts | None:
-        """None if the culprit did not miss a write, or if the traffic does not show the acknowledgement."""
+        """The missed write's locations. None if no write was missed, or if the traffic lacks its acknowledgement."""
         observed, write = self._observed, self._contradicted
         if write is None or write.outcome != "ok" or denied(write) or not write.precedes(self._culprit):
             return None
@@ -122,11 +122,11 @@ class WrittenValues:
         acknowledged = observed.contacts.answered_at(server, write)
         if acknowledged is None or written(write) is None or mentions(self._culprit.output, written(write)):
             return None
-        way = self._follower.way(write, write.node or "")
-        return Whereabouts(observed.traffic, way, write, server, observed.servers.names, acknowledged)
+        matches = self._follower.way(write, write.node or "")
+        return Whereabouts(observed.traffic, matches, write, server, observed.servers.names, acknowledged)
 
     def _copies(self, missed: Whereabouts) -> Selected:
-        """The first transfer of the value to each server, and each server's first write and sync of it."""
+        """Select the first transfer of the value to each server, and each server's first write and sync of it."""
         reason = f"contains the bytes of {missed.value}"
         for copy in missed.copies:
             key = KeyEventReason(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)

@@ -1,4 +1,4 @@
-"""Recognizes the protocol of a connection by its first bytes, and decodes it for as long as that works."""
+"""Detects a connection's protocol from its first bytes, and decodes the connection until the first error."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,13 +11,13 @@ from .redis import Redis
 
 DECODERS: Final = (Http, Postgres, Mysql, Redis)
 LONGEST_OPENING: Final = 16
-"""The number of first bytes that are enough to recognize each protocol."""
+"""Every supported protocol can be detected within this many bytes."""
 
 
 class Conversation:
-    """One connection, recorded or live. It must be fed from its first byte, in the order of sending.
+    """One connection, recorded or live. It must be fed from its first byte, in send order.
 
-    `is_opaque` says that its bytes are not decoded any more. The messages before that stay valid.
+    `is_opaque` means that decoding has stopped. Earlier messages remain valid.
     """
 
     def __init__(self) -> None:
@@ -27,11 +27,11 @@ class Conversation:
         self._client_opens: bool | None = None
 
     def feed(self, data: bytes, *, from_client: bool) -> list[Request | Reply]:
-        """The messages that these bytes complete. No bytes make it raise an exception."""
+        """Return the messages that these bytes complete. Malformed data sets `is_opaque` instead of raising."""
         messages: list[Request | Reply] = []
         if data and not self.is_opaque:
             try:
-                messages.extend(self._decoded(data, from_client))  # keeps those before an error
+                messages.extend(self._decoded(data, from_client))  # Messages before an error are retained.
             except ValueError:
                 self.is_opaque = True
         return messages
@@ -48,7 +48,7 @@ class Conversation:
 
 
 def _decoder_of(opening: bytes, from_client: bool) -> Decoder | None:
-    """None if more bytes are needed."""
+    """Return a decoder for the protocol, or None if more bytes are needed to detect it."""
     for decoder in DECODERS:
         if from_client == decoder.CLIENT_OPENS and decoder.OPENING.match(opening):
             return decoder()

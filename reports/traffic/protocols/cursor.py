@@ -1,4 +1,4 @@
-"""Reads the fields of a binary message one after the other."""
+"""Reads the fields of a binary message sequentially."""
 
 from typing import Literal
 
@@ -29,11 +29,11 @@ class Cursor:
         return int.from_bytes(self.take(size), self._order, signed=signed)
 
     def until(self, end: bytes = b"\0") -> bytes:
-        """The bytes before `end`, which is read too."""
-        found = self._data.find(end, self.place)
-        if found < 0:
+        """Return the bytes before the delimiter `end`, and consume the delimiter."""
+        offset = self._data.find(end, self.place)
+        if offset < 0:
             raise TooShortError
-        return self.take(found + len(end) - self.place)[: -len(end)]
+        return self.take(offset + len(end) - self.place)[: -len(end)]
 
     def rest(self) -> bytes:
         return self.take(len(self._data) - self.place)

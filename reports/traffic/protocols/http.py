@@ -12,13 +12,13 @@ import h11
 from .messages import Reply, Request, UndecodableError, text_of
 
 LONGEST_BODY: Final = 1 << 20
-"""The bytes that are kept of a body."""
+"""The maximum number of body bytes to keep."""
 
 _ROUTINE: Final = re.compile(
     rb"host|user-agent|accept.*|content-.*|connection|keep-alive|transfer-encoding|te|expect|date|sec-.*"
     rb"|x-forwarded-.*|x-real-ip|.*(auth|cookie|secret|password|api-?key|(access|csrf|security)-?token).*"
 )
-"""Headers that say nothing of one request, or are secret. Others are shown, such as Idempotency-Key and If-Match."""
+"""Boilerplate and secret headers, which are omitted. Others are shown, such as Idempotency-Key and If-Match."""
 
 
 class Http:
@@ -39,7 +39,7 @@ class Http:
                 yield Request("http", text_of(b"%b %b" % (head.method, head.target)), tuple(parameters))
 
     def replies(self, data: bytes) -> Iterator[Reply]:
-        """A body without a length ends with the connection, so each part of a reply is reported."""
+        """Yield partial replies too, because a body without a length ends only when the connection closes."""
         for head, body, is_whole in self._replies.feed(data):
             if not self._methods or not isinstance(head, h11.Response):
                 raise UndecodableError("a response before the end of its request")
@@ -49,14 +49,14 @@ class Http:
             yield Reply(str(head.status_code), lines, is_error=head.status_code >= 400, is_partial=not is_whole)
 
     def _waiting_client(self) -> h11.Connection:
-        """h11 must know the method, because the answer to HEAD has a length and no body."""
+        """Create a response parser. h11 must know the method, because a HEAD response has a length but no body."""
         client = h11.Connection(h11.CLIENT)
         client.send(h11.Request(method=next(iter(self._methods), b"GET"), target="/", headers=[("Host", "server")]))
         return client
 
 
 class _Direction:
-    """Each message gets a new parser, because one of h11 would wait for its own side to speak in between."""
+    """Parses one direction. Each message gets a new parser, because h11 expects requests and responses to alternate."""
 
     def __init__(self, new_parser: Callable[[], h11.Connection]) -> None:
         self._new_parser = new_parser
@@ -65,7 +65,7 @@ class _Direction:
         self._body = b""
 
     def feed(self, data: bytes) -> Iterator[tuple[h11.Request | h11.Response, bytes, bool]]:
-        """The head and the body of each message that the bytes add to, and whether it is whole."""
+        """Yield `(head, body so far, is complete)` for each message that the bytes extend."""
         while data:
             parser = self._parser = self._parser or self._new_parser()
             parser.receive_data(data)
@@ -78,7 +78,7 @@ class _Direction:
             self._parser, self._head, self._body = None, None, b""
 
     def _read(self, parser: h11.Connection) -> bool:
-        """Take all events. Returns whether the message has ended."""
+        """Consume the parser's events, and return whether the message has ended."""
         try:
             while isinstance(event := parser.next_event(), h11.Event):
                 if isinstance(event, h11.Request | h11.Response):
@@ -95,5 +95,6 @@ class _Direction:
 def _unpacked(head: h11.Request | h11.Response, body: bytes) -> bytes:
     if dict(head.headers).get(b"content-encoding") in (b"gzip", b"deflate"):
         with suppress(zlib.error):
-            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, LONGEST_BODY)  # 32: either header
+            # 32 accepts a gzip or zlib header.
+            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, LONGEST_BODY)
     return body

@@ -1,4 +1,4 @@
-"""Requests and replies in one form for all protocols, and what a decoder does."""
+"""Protocol-independent requests and replies, and the decoder interface."""
 
 import re
 from collections.abc import Iterator
@@ -11,15 +11,15 @@ Row: TypeAlias = tuple[Cell, ...]
 
 
 class UndecodableError(ValueError):
-    """The bytes break the protocol, or go on in a form that is not read, such as TLS."""
+    """The bytes violate the protocol, or continue in an unsupported form such as TLS."""
 
 
 @dataclass(frozen=True)
 class Request:
-    """`text` is the method with its path, the statement, or the name of the command.
+    """A decoded request. `text` is the HTTP method and path, the SQL statement, or the Redis command name.
 
-    `parameters` are the telling headers and the body, the values of the placeholders, or the arguments.
-    A handshake only sets a connection up or tests it. It has no parameters, because they may be passwords.
+    `parameters` are the notable headers and the body, the placeholder values, or the arguments, respectively. A
+    handshake only sets up or tests a connection. `handshake()` omits parameters, because they may be passwords.
     """
 
     language: Literal["http", "sql", "redis"]
@@ -29,17 +29,21 @@ class Request:
 
     @property
     def verb(self) -> str:
-        """Its first word after any comments, in capitals: `ROLLBACK` for `rollback work;`."""
-        found = re.match(r"(?:\s|/\*.*?\*/|--[^\n]*)*+(\w+)", self.text, re.DOTALL)
-        return found[1].upper() if found else ""
+        """The first word after any comments, in upper case: `ROLLBACK` for `rollback work;`."""
+        match = re.match(r"(?:\s|/\*.*?\*/|--[^\n]*)*+(\w+)", self.text, re.DOTALL)
+        return match[1].upper() if match else ""
 
 
 @dataclass(frozen=True)
 class Reply:
-    """The answer to the oldest request that has none. `status` is such as `201`, `UPDATE 1` or an error.
+    """The response to the oldest pending request.
 
-    `rows` are also the lines of a body, and the results of commands. `in_transaction` says that the connection is in
-    a transaction afterwards. A partial reply may be replaced by a longer one, and a pushed one answers no request.
+    Attributes:
+        status: For example `201`, `UPDATE 1` or an error message.
+        rows: SQL rows, the lines of an HTTP body, or the results of Redis commands.
+        in_transaction: Whether the connection is in a transaction afterwards.
+        is_partial: Whether a longer version of this reply may follow.
+        is_pushed: Whether the server sent it without a request.
     """
 
     status: str = ""
@@ -52,9 +56,9 @@ class Reply:
 
 
 class Decoder(Protocol):
-    """Reads both directions of one connection. Each call gives the messages that its bytes complete.
+    """Decodes both directions of one connection. Each call yields the messages that its bytes complete.
 
-    Bytes that cannot be read raise a ValueError.
+    Undecodable bytes raise ValueError.
     """
 
     def requests(self, data: bytes) -> Iterator[Request]: ...
@@ -63,10 +67,10 @@ class Decoder(Protocol):
 
 
 def text_of(data: bytes) -> str:
-    """Bytes as text, with escapes for those that are not UTF-8."""
+    """Decode UTF-8, escaping invalid bytes."""
     return data.decode(errors="backslashreplace")
 
 
 def handshake(language: Literal["sql", "redis"], name: str) -> Request:
-    """A request that only sets the connection up."""
+    """Create a request that only sets up the connection."""
     return Request(language, name, is_handshake=True)

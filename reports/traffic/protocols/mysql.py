@@ -13,9 +13,9 @@ from .statements import statement
 
 T = TypeVar("T")
 _Reader: TypeAlias = Generator[None, bytes, T]
-"""Is sent the packets of one response, and returns what they say."""
+"""A coroutine that receives the packets of one response, and returns the decoded result."""
 
-# Capabilities. Those of MariaDB begin at bit 32.
+# Capability flags. MariaDB's extensions begin at bit 32.
 _COMPRESS, _TLS, _NO_EOF, _ZSTD, _ATTRIBUTES, _CACHED_COLUMNS = (1 << bit for bit in (5, 11, 24, 26, 27, 36))
 # Commands
 _QUIT, _QUERY, _PREPARE, _EXECUTE, _LONG_DATA, _CLOSE = 0x01, 0x03, 0x16, 0x17, 0x18, 0x19
@@ -28,7 +28,7 @@ _LONGEST: Final = 0xFFFFFF
 
 @dataclass
 class _Statement:
-    """A later use may leave out the `types` of the parameters, and its result the `columns`."""
+    """Caches the parameter `types` and result `columns`, because later executions may omit them."""
 
     sql: str
     parameters: int = 0
@@ -54,7 +54,7 @@ class Mysql:
         for number, packet in _packets(self._from_client):
             if not self._has_logged_in:
                 yield self._log_in(packet)
-            elif number == 0:  # Others go on with a login.
+            elif number == 0:  # Other sequence numbers continue a login.
                 yield from self._command(Cursor(packet, "little"))
 
     def replies(self, data: bytes) -> Iterator[Reply]:
@@ -105,8 +105,8 @@ class Mysql:
             self._await(self._results(prepared, is_binary=True))
             yield statement(prepared.sql, parameters)
         elif command == _LONG_DATA:
-            parts, place = self._prepared(body).long_data, body.number(2)
-            parts[place] = parts.get(place, b"") + body.rest()
+            parts, index = self._prepared(body).long_data, body.number(2)
+            parts[index] = parts.get(index, b"") + body.rest()
         elif command in _HANDSHAKES:
             self._await(self._acceptance((_OK, _END, _ERROR)))
             yield handshake("sql", _HANDSHAKES[command])
@@ -114,18 +114,18 @@ class Mysql:
             raise UndecodableError("an unknown command")
 
     def _prepared(self, body: Cursor) -> _Statement:
-        if (found := self._statements.get(body.number(4, signed=True))) is None:
+        if (prepared := self._statements.get(body.number(4, signed=True))) is None:
             raise UndecodableError("an unknown statement")
-        return found
+        return prepared
 
     def _parameters(self, body: Cursor, prepared: _Statement, count: int) -> Row:
         if not count:
             return ()
-        given = nulls(body, count) | {place: text_of(data) for place, data in prepared.long_data.items()}
+        known = nulls(body, count) | {index: text_of(data) for index, data in prepared.long_data.items()}
         prepared.long_data.clear()
         if body.number(1):
             prepared.types = parameter_types(body, count, has_names=bool(self._capabilities & _ATTRIBUTES))
-        return binary_row(body, prepared.types, given)
+        return binary_row(body, prepared.types, known)
 
     def _await(self, reader: _Reader[Reply]) -> None:
         next(reader)
@@ -148,32 +148,32 @@ class Mysql:
             prepared.columns = yield from self._columns(columns)
         return Reply("OK")
 
-    def _results(self, asked: _Statement, *, is_binary: bool) -> _Reader[Reply]:
-        """A procedure or a list of statements has several results. They make one reply."""
-        reply = yield from self._result(asked, is_binary)
+    def _results(self, query: _Statement, *, is_binary: bool) -> _Reader[Reply]:
+        """Merge the multiple results of a procedure or a multi-statement query into one reply."""
+        reply = yield from self._result(query, is_binary)
         while self._status & _MORE_RESULTS and not reply.is_error:
-            more = yield from self._result(asked, is_binary)
+            more = yield from self._result(query, is_binary)
             reply = replace(more, rows=reply.rows + more.rows, columns=reply.columns or more.columns)
         return reply
 
-    def _result(self, asked: _Statement, is_binary: bool) -> _Reader[Reply]:
+    def _result(self, query: _Statement, is_binary: bool) -> _Reader[Reply]:
         if (packet := (yield)).startswith((_OK, _ERROR)):
             return _error(packet) if packet.startswith(_ERROR) else Reply(self._ok(packet))
         body = Cursor(packet, "little")
         count = length(body)
         is_cached = self._capabilities & _CACHED_COLUMNS and not body.number(1)
-        asked.columns = (yield from self._columns(0 if is_cached else count)) or asked.columns
+        query.columns = (yield from self._columns(0 if is_cached else count)) or query.columns
         rows = []
         while not (packet := (yield)).startswith((_END, _ERROR)):
             body = Cursor(packet[1:] if is_binary else packet, "little")
-            rows.append(binary_row(body, asked.columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
+            rows.append(binary_row(body, query.columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
         if packet.startswith(_ERROR):
             return _error(packet)
         if self._capabilities & _NO_EOF:
             self._ok(packet)
         else:
             self._status = int.from_bytes(packet[3:5], "little")
-        return Reply(rows=tuple(rows), columns=tuple(each.name for each in asked.columns))
+        return Reply(rows=tuple(rows), columns=tuple(each.name for each in query.columns))
 
     def _columns(self, count: int) -> _Reader[list[Column]]:
         columns: list[Column] = []
@@ -195,7 +195,7 @@ def _error(packet: bytes) -> Reply:
 
 
 def _packets(buffer: bytearray) -> Iterator[tuple[int, bytes]]:
-    """Takes the whole packets out of the buffer, each with its number within its command."""
+    """Remove the complete packets from the buffer, and yield each with its sequence number."""
     while len(buffer) >= 4 + (size := int.from_bytes(buffer[:3], "little")):
         if size == _LONGEST:
             raise UndecodableError("a message of 16 MB or more")

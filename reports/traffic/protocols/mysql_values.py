@@ -8,7 +8,7 @@ from .cursor import Cursor
 from .messages import Cell, Row, UndecodableError, text_of
 
 _INTEGERS: Final = {1: 1, 2: 2, 3: 4, 8: 8, 9: 4, 13: 2}
-"""The size of each type of integers."""
+"""The size in bytes of each integer type, by type code."""
 _FLOAT, _DOUBLE, _NULL, _TIMESTAMP, _DATE, _TIME, _DATETIME = 4, 5, 6, 7, 10, 11, 12
 
 
@@ -21,40 +21,40 @@ class Column(NamedTuple):
 
 
 def length(body: Cursor) -> int:
-    """A number in as many bytes as it needs."""
+    """Read a length-encoded integer."""
     if (number := _length_or_null(body)) is None:
         raise UndecodableError("NULL instead of a number")
     return number
 
 
 def column(packet: bytes) -> Column:
-    """The type is read from the end, because MariaDB may add a field after the names."""
+    """Parse a column definition. Read the type from the end, because MariaDB may add a field after the names."""
     body = Cursor(packet, "little")
     *_, name, _original = (_string(body) for _ in range(6))
     return Column(text_of(name), packet[-6], bool(packet[-5] & 0x20))
 
 
 def parameter_types(body: Cursor, count: int, *, has_names: bool) -> list[Column]:
-    """The types that a client gives to its parameters."""
+    """Read the parameter types that the client declares."""
     fields = ((body.number(1), body.number(1), _string(body) if has_names else b"") for _ in range(count))
     return [Column(text_of(name), type_, bool(flags & 0x80)) for type_, flags, name in fields]
 
 
 def nulls(body: Cursor, count: int, unused_bits: int = 0) -> dict[int, Cell]:
-    """The values that a map of bits marks as NULL, by their places."""
+    """Read a NULL bitmap, and map the index of each NULL value to None."""
     bits = body.number((count + unused_bits + 7) // 8) >> unused_bits
-    return {place: None for place in range(count) if bits >> place & 1}
+    return {index: None for index in range(count) if bits >> index & 1}
 
 
 def text_row(body: Cursor, count: int) -> Row:
-    """A row of a simple statement."""
+    """Read a row of the text protocol."""
     sizes = (_length_or_null(body) for _ in range(count))
     return tuple(None if size is None else text_of(body.take(size)) for size in sizes)
 
 
 def binary_row(body: Cursor, columns: Sequence[Column], given: Mapping[int, Cell]) -> Row:
-    """The parameters or a row of a prepared statement. The body lacks the values that are `given`."""
-    return tuple(given[place] if place in given else _binary(body, each) for place, each in enumerate(columns))
+    """Read a prepared statement's parameters or row. `given` has the values that the body omits, by index."""
+    return tuple(given[index] if index in given else _binary(body, each) for index, each in enumerate(columns))
 
 
 def _binary(body: Cursor, column: Column) -> Cell:
@@ -63,11 +63,12 @@ def _binary(body: Cursor, column: Column) -> Cell:
     if column.type == _FLOAT:
         return f"{struct.unpack('<f', body.take(4))[0]:.7g}"
     if column.type == _DOUBLE:
-        return str(struct.unpack("<d", body.take(8))[0]).removesuffix(".0")  # JavaScript sends all numbers so.
+        # JavaScript clients send all numbers as doubles.
+        return str(struct.unpack("<d", body.take(8))[0]).removesuffix(".0")
     if column.type == _NULL:
         return None
     data = _string(body)
-    padded = data.ljust(12, b"\0")  # A time leaves out the zeros at its end.
+    padded = data.ljust(12, b"\0")  # Dates and times omit their trailing zero fields.
     if column.type == _TIME:
         is_negative, days, hours, *rest = struct.unpack_from("<?IBBBI", padded)
         return ("-" if is_negative else "") + _clock(24 * days + hours, *rest)

@@ -12,12 +12,12 @@ from .postgres_values import binary, field
 from .statements import statement
 
 _ENCRYPTION: Final = (80877103, 80877104)
-"""In place of a version, these ask for TLS and for GSSAPI."""
+"""The codes of SSLRequest and GSSENCRequest, which are sent instead of a protocol version."""
 
 
 @dataclass
 class _Statement:
-    """The types are numbers of `pg_type`. The server may tell them once, for all later uses."""
+    """Types are `pg_type` OIDs. The server may describe them only once for all later executions."""
 
     sql: str = "(an unknown prepared statement)"
     parameter_types: Sequence[int] = ()
@@ -27,7 +27,7 @@ class _Statement:
 
 @dataclass(frozen=True)
 class _Portal:
-    """A statement with its parameters, and the formats in which its rows are wanted."""
+    """A statement with its bound parameters and the requested result formats."""
 
     statement: _Statement
     parameters: Row = ()
@@ -139,13 +139,13 @@ class Postgres:
 
     def _failure(self, fields: dict[bytes, str]) -> Iterator[Reply]:
         self._error = f"{fields.get(b'S', 'ERROR')} {fields.get(b'C', '')}: {fields.get(b'M', '')}"
-        if self._awaits("sync"):  # such as a conflict at the commit of a statement that has its reply already
+        if self._awaits("sync"):  # For example, a commit conflict after the statement's reply was sent.
             yield Reply(self._error, is_error=True, is_pushed=True)
         elif fields.get(b"V") == "FATAL":  # Nothing follows.
             yield from self._ready()
 
     def _ready(self) -> Iterator[Reply]:
-        """The server is done with all up to a Sync or a simple query. After an error, it has skipped statements."""
+        """Complete all requests up to the next Sync or simple query. The server skips statements after an error."""
         while self._awaited:
             kind, _ = self._awaited[0]
             if kind in ("query", "execute"):
@@ -168,7 +168,7 @@ class Postgres:
 
 
 def _message(buffer: bytearray, *, has_type: bool) -> tuple[bytes, Cursor] | None:
-    """Takes a whole message out of the buffer: its type, and its body. A client's first ones have no type."""
+    """Remove a complete message from the buffer, and return its type and body. Startup messages have no type."""
     start = int(has_type)
     end = start + int.from_bytes(buffer[start : start + 4])
     if len(buffer) < max(start + 4, end):
@@ -190,11 +190,11 @@ def _column(body: Cursor) -> tuple[str, int]:
 
 
 def _row(body: Cursor, formats: Sequence[int], types: Sequence[int]) -> Row:
-    """No format means text, and a single one holds for all values."""
+    """Read a row. No format code means text, and a single code applies to all values."""
 
-    def cell(place: int, data: bytes) -> str:
-        is_binary = formats and formats[min(place, len(formats) - 1)]
-        return binary(data, types[place] if place < len(types) else 0) if is_binary else text_of(data)
+    def cell(index: int, data: bytes) -> str:
+        is_binary = formats and formats[min(index, len(formats) - 1)]
+        return binary(data, types[index] if index < len(types) else 0) if is_binary else text_of(data)
 
     fields = [field(body) for _ in range(body.number(2))]
-    return tuple(None if data is None else cell(place, data) for place, data in enumerate(fields))
+    return tuple(None if data is None else cell(index, data) for index, data in enumerate(fields))

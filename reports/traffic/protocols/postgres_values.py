@@ -1,4 +1,4 @@
-"""Shows the binary values of PostgreSQL as the server would in text. Unknown types keep their bytes."""
+"""Converts PostgreSQL's binary values to its text format. Unknown types keep their bytes."""
 
 import struct
 from collections.abc import Callable, Mapping
@@ -16,13 +16,13 @@ _EPOCH: Final = datetime(2000, 1, 1)
 
 
 def field(body: Cursor) -> bytes | None:
-    """A value after its length; None for NULL."""
+    """Read a length-prefixed value. Return None for NULL."""
     size = body.number(4, signed=True)
     return None if size == -1 else body.take(size)
 
 
 def binary(data: bytes, type_: int) -> str:
-    """The value of the type with this number."""
+    """Convert a binary value to text. `type_` is a `pg_type` OID."""
     with suppress(ValueError, ArithmeticError, struct.error):
         return str(_array(data) if type_ in _ARRAYS else _SCALARS.get(type_, text_of)(data))
     return text_of(data)
@@ -33,7 +33,7 @@ def _integer(data: bytes) -> int:
 
 
 def _numeric(data: bytes) -> str:
-    """Its digits have the base 10,000, and `weight` is the power of the first."""
+    """Decode a `numeric`. Its digits are in base 10,000, and `weight` is the exponent of the first digit."""
     count, weight, sign, scale = struct.unpack_from("!HhHH", data)
     if sign not in (0, 0x4000):
         return {0xD000: "Infinity", 0xF000: "-Infinity"}.get(sign, "NaN")

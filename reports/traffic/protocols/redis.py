@@ -64,7 +64,7 @@ class _Stream:
         """The number of items that the last row still lacks."""
 
     def values(self, data: bytes) -> Iterator[tuple[bytes, tuple[Row, ...]]]:
-        """The values that the data completes, each with the sign of its type. An element of an array is a row."""
+        """Yield `(type byte, rows)` for each value that the data completes. Each array element becomes a row."""
         self._buffer += data
         while self._buffer:
             cursor = Cursor(self._buffer)
@@ -97,7 +97,7 @@ class _Stream:
 
 
 def _item(cursor: Cursor) -> tuple[bytes, Row, int]:
-    """The sign of the next item's type, its cell if it is a scalar, and the number of its children otherwise."""
+    """Read an item. Return its type byte, its cell if it is a scalar, and its number of children."""
     kind, line = cursor.take(1), cursor.until(b"\r\n")
     if kind in b"+-:,#(":
         return kind, (text_of(line),), 0

@@ -1,4 +1,4 @@
-"""Tells an application's statements from those with which its driver sets up and tests a connection."""
+"""Distinguishes an application's statements from its driver's connection setup and health checks."""
 
 import re
 from typing import Final
@@ -15,5 +15,5 @@ _OF_DRIVERS: Final = re.compile(
 
 
 def statement(sql: str, parameters: Row = ()) -> Request:
-    """The request for a statement in SQL."""
+    """Create an SQL request, marking a driver's statement as a handshake."""
     return Request("sql", sql, parameters, is_handshake=bool(_OF_DRIVERS.match(sql)))

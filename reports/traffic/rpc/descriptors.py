@@ -28,8 +28,8 @@ _LENGTH_DELIMITED: Final = 2
 
 def pool_of(paths: Iterable[str]) -> Any:
     """Return a descriptor pool of the ELF files and `*_pb2.py` modules among the paths."""
-    found = (descriptor for path in paths for descriptor in _in_file(path))
-    files = {descriptor.name: descriptor for descriptor in islice(found, MAX_DESCRIPTORS)}
+    descriptors = (descriptor for path in paths for descriptor in _in_file(path))
+    files = {descriptor.name: descriptor for descriptor in islice(descriptors, MAX_DESCRIPTORS)}
     by_basename = {basename(name): name for name in files}
     pool: Any = descriptor_pool.DescriptorPool()
     pending = dict(files)

@@ -53,7 +53,7 @@ _BUILT_IN: Final = {
 
 
 class NetRpc:
-    """Joins each net/rpc header with the body that follows it. Any other gob value is a message by itself."""
+    """Joins each net/rpc header with the body that follows it. Any other gob value is a separate message."""
 
     def __init__(self, budget: Budget) -> None:
         self._gob = Gob(budget)

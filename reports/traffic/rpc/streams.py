@@ -27,7 +27,7 @@ class Completed(NamedTuple):
 
 
 class RpcStreams:
-    """Decodes the connections of one run. `files` are those that the run opened, and may contain descriptors."""
+    """Decodes the connections of one run. `files` were opened by the run, and may contain protobuf descriptors."""
 
     def __init__(self, files: Sequence[str]) -> None:
         self.needs_grpc_extra = False

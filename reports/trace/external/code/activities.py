@@ -32,7 +32,7 @@ class Activity:
 
 
 def activities_of(server: str, steps: Iterable[Step], accepted: Container[int]) -> list[Activity]:
-    """`accepted` are the connections that other nodes opened to the server, on which it receives requests."""
+    """Group a server's steps. `accepted` are its incoming connections, on which it receives requests."""
     grouper = _Grouper(server, accepted)
     for step in steps:
         grouper.add(step)

@@ -1,4 +1,4 @@
-"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events get their share first."""
+"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events have priority."""
 
 import zlib
 from collections import Counter, defaultdict
@@ -72,7 +72,10 @@ class _Annotator:
             if function := self._index.function_at(line):
                 lines[function].append(line)
         ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
-        entries = {function: max(own, key=self._rarity.__getitem__).number for function, own in lines.items()}
+        entries = {
+            function: max(function_lines, key=self._rarity.__getitem__).number
+            for function, function_lines in lines.items()
+        }
         if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
             ranked.sort(key=lambda function: function is not last)
             entries[last] = executed.lines[-1].number
@@ -100,16 +103,19 @@ class _Annotator:
 
     def functions(self, events: Sequence[Event]) -> tuple[Function, ...]:
         """Include the source of each key event's first function, then of each one's second function, and so on."""
-        turns = zip_longest(*(event.code for event in events if event.key))
-        calls = [*(call for turn in turns for call in turn if call), *(call for event in events for call in event.code)]
-        found, limit = list(self._numbers), _SizeLimit(MAX_SOURCE_BYTES)
+        rounds = zip_longest(*(event.code for event in events if event.key))
+        calls = [
+            *(call for turn in rounds for call in turn if call),
+            *(call for event in events for call in event.code),
+        ]
+        by_number, limit = list(self._numbers), _SizeLimit(MAX_SOURCE_BYTES)
         functions = {}
         for number in dict.fromkeys(call.function for call in calls):
-            function = found[number]
+            function = by_number[number]
             text = function.file.lines[function.first - 1 : function.last]
             source = tuple(line.rstrip().expandtabs(4) for line in text)
-            kept = source if limit.admits(source) else ()
-            functions[number] = Function(function.file.path, function.name, function.first, kept)
+            included = source if limit.admits(source) else ()
+            functions[number] = Function(function.file.path, function.name, function.first, included)
         return tuple(functions[number] for number in sorted(functions))
 
     def _relevance(self, function: SourceFunction, lines: Sequence[Line]) -> tuple[bool, float]:
@@ -167,7 +173,7 @@ def _senders(
 
 
 def _look_at(key_events: Sequence[Event]) -> tuple[int, ...]:
-    """The best key events whose main functions took different paths."""
+    """Return the ids of the highest-ranked key events whose main functions took different paths."""
     by_path: dict[Call, int] = {}
     for event in key_events:
         by_path.setdefault(event.code[0], event.id)

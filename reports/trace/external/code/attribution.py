@@ -85,7 +85,7 @@ class Attribution:
             positions.sort(key=lambda position: position.step.time)
 
     def wake_ups(self) -> Iterator[Ref]:
-        """The activities that sent a message or changed a file without having read a known message."""
+        """Yield the activities that sent a message or changed a file without having read a known message."""
         traffic = self._observed.traffic
         sends = filter(None, map(self._send_of, (*traffic.transfers, *traffic.undelivered)))
         senders = {send.activity for send in sends if send.step not in send.activity.handlers}
@@ -154,7 +154,7 @@ class Attribution:
         return unidentified + sum(map(self._messages.count, self._messages_of(server, reads)))
 
     def _after_read(self, message: Transfer) -> Executed | None:
-        """The lines of the reading task, and of the tasks that read nothing, to which it may have passed the work."""
+        """Return the lines of the reading task, and of tasks that read nothing, since it may have delegated to them."""
         if message not in self._readers:
             return None
         server, activities = message.dst, self._readers[message]
@@ -188,7 +188,7 @@ class Attribution:
         return Executed(activity, lines, self._count(activity.server, reads), scope)
 
     def _of_operation(self, index: int, *, is_request: bool) -> Executed | None:
-        """The lines of the last message between the client and its server during the operation."""
+        """Return the lines for the operation's last request message or last response message."""
         operation = self._observed.operations[index]
         client, server = operation.node or "", self._observed.server_of(operation)
         start, end = operation.invoked, operation.completed or self._observed.run.record.ended_at

@@ -34,7 +34,7 @@ def _around(events: Sequence[Event], servers: Sequence[str]) -> Iterator[tuple[s
 
 
 def _suspensions(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
-    """The other half of a race runs while the thread is suspended."""
+    """Yield the intervals of thread suspensions, because the other side of a race runs during them."""
     starts: dict[int | None, int] = {}
     for event in events:
         if event.kind == "stall":
@@ -42,7 +42,7 @@ def _suspensions(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
 
 
 def _downtimes(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
-    """The times in which the targets of the key faults and of the last faults may restart."""
+    """Yield the intervals in which the targets of the key faults and of the last faults may restart."""
     faults = [event for event in events if event.kind == "fault"]
     ends = {event.fault: event.time for event in events if event.kind == "heal"}
     for fault in (*(each for each in faults if each.key), *faults[-LAST_FAULTS:]):
