@@ -20,7 +20,7 @@ class AnomalyContext:
     Attributes:
         operations: The operations of the counterexample.
         culprit: The operation whose response is reported as wrong.
-        constraints: The number of those operations that together have no linearization.
+        constraints: The number of operations that together have no linearization.
         scope: The history's operations on the key. For a register, only the ones that involve the counterexample's
             values.
         answers: The responses that would have been valid for the culprit, as text.

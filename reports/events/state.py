@@ -31,7 +31,7 @@ def value_at(value: Json, path: Sequence[str]) -> Json:
 
 
 def field_changes(change: Change) -> Iterator[Change]:
-    """The change split into one change for each field, if it adds or deletes a mapping, or replaces a record.
+    """Split a change into one change per field, if it adds or deletes a mapping, or replaces a record.
 
     >>> [each.path for each in field_changes(Change(("memory",), "set", after={".data": {".x": 1}, ".term": 2}))]
     [('memory', '.data', '.x'), ('memory', '.term')]

@@ -73,7 +73,7 @@ def segment(key: object) -> str:
 
 
 def path_text(path: Sequence[str]) -> str:
-    """A path of a change as an expression.
+    """Format a change's path as an expression.
 
     >>> path_text(("memory", ".log", "[3]")), path_text(("disk", ".term"))
     ('log[3]', 'disk.term')
@@ -115,7 +115,7 @@ def is_key(path_segment: str, keys: Sequence[str]) -> bool:
 
 
 def words_in(value: Json) -> set[str]:
-    """The words and numbers anywhere in an encoded value. They only serve to select and to order what is shown.
+    """Return all words and numbers in an encoded value. Use them only to select and order output.
 
     >>> sorted(words_in({".x": ["SET\\ny", 12]}))
     ['12', 'SET', 'x', 'y']

@@ -1,4 +1,8 @@
-"""The failure of a run as one value. Only this module decides what has failed, and whether two runs fail alike."""
+"""Identifies a run's failure. Only this module decides what failed, and whether two runs have the same failure.
+
+The failure kind `answer` is a violation that a checker found in the history. A *cause* is a failure's message without
+run-specific details, as campaigns store it.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -22,7 +26,7 @@ FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
 LONGEST_TERM: Final = 3
-"""An anomaly of at most so many words is part of the name, as in `set: lost`."""
+"""An anomaly of up to this many words is included in the failure's name, as in `set: lost`."""
 
 IGNORED_PREFIX: Final = "ignored: "
 """The label of the warnings in `RunRecord.ignored`."""
@@ -31,7 +35,7 @@ UNWEIGHED: Final = "the search skipped time or used larger sizes, and no rerun h
 
 
 class Graded(Protocol):
-    """A run with its grade and its verdicts."""
+    """A checked run: its record, its history and its checkers' verdicts."""
 
     @property
     def record(self) -> RunRecord: ...
@@ -43,11 +47,14 @@ class Graded(Protocol):
 
 @dataclass(frozen=True)
 class Failure:
-    """One thing that was wrong in a run.
+    """One failure in a run.
 
-    `name` is what all outputs call it, such as `stale read` or `crash: SIGSEGV`. `time` is when it showed
-    (nanoseconds). `source` is its record; lost liveness has none. `cause` is its message without details. Users'
-    `known` patterns and old campaign histories are matched against that text, and nothing else may depend on it.
+    Attributes:
+        name: The name in all outputs, such as `stale read` or `crash: SIGSEGV`.
+        time: When the failure was observed, in nanoseconds.
+        cause: The message without details. Users' `known` patterns and old campaign histories are matched against this
+            text. Nothing else may depend on it.
+        source: The record of the failure. A liveness failure has none.
     """
 
     kind: FailureKind
@@ -74,26 +81,26 @@ class Failure:
 
     @property
     def operations(self) -> Sequence[Operation]:
-        """The operations that show a wrong answer."""
+        """The operations of the counterexample, if any."""
         return () if self.evidence is None else self.evidence.operations
 
     def has_key(self, key: str) -> bool:
-        """Whether a regression test that stores this key guards against the failure."""
+        """Return whether a regression test that stores this key guards against the failure."""
         anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
         return key in (self.key, *(f"{self.finder}: {each}" for each in anomalies))
 
     def is_same(self, other: "Failure | None") -> bool:
-        """Whether the other failure is this bug, so that its run may replace this one.
+        """Return whether the other failure is the same bug, so that its run may replace this one.
 
-        A check reports only its name and its output, so half of the output's words must match too. For example, a
-        check of orders also fails once a test is so small that it has no orders.
+        A check reports only its name and its output, so half of the output's words must match too. For example, a check
+        of orders also fails once a test is so small that it has no orders.
         """
         if other is None or other.origin != self.origin:
             return False
         return self.kind != "check" or 2 * len(other._words & self._words) >= len(other._words)
 
     def is_related(self, other: "Failure | None", *, in_race: bool = False) -> bool:
-        """Whether this bug may show as the other failure in a run with different requests. Same failures are related.
+        """Return whether this bug may appear as `other` in a run with different requests. `is_same` implies this.
 
         Later reads decide between a stale read and a lost write. One race can produce any anomaly of a checker.
         """
@@ -110,54 +117,54 @@ class Failure:
 
 
 def failure_of(run: Graded) -> Failure | None:
-    """The failure that is shown and shrunk; None unless the run is invalid or crashed."""
+    """Return the failure to report and shrink, or None unless the run is invalid or crashed."""
     return next(failures_of(run), None)
 
 
 def anomaly_of(run: Graded) -> str:
-    """The anomaly of the run's failure; "" if it has none."""
+    """Return the anomaly of the run's failure, or "" if it has none."""
     failure = failure_of(run)
     return failure.anomaly if failure else ""
 
 
 def failures_of(run: Graded) -> Iterator[Failure]:
-    """All failures of a run: wrong answers, then crashes, then broken invariants and checks, then lost liveness."""
+    """Yield all failures: checker violations, then crashes, then broken invariants and checks, then liveness."""
     record = run.record
     if record.grade not in ("invalid", "crashed"):
         return
-    wrong = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
-    yield from (_of_answer(verdict, run) for verdict in sorted(wrong, key=lambda each: not each.evidence))
+    invalid = [verdict for verdict in run.verdicts if verdict.validity is Validity.INVALID]
+    yield from (_of_answer(verdict, run) for verdict in sorted(invalid, key=lambda each: not each.evidence))
     yield from inner_failures(record.crashes, record.findings)
     liveness = record.liveness
     if liveness.promised and not liveness.met:
         time = record.ended_at if liveness.since is None else liveness.since
-        words = normalize_message(legacy.first_clause(liveness.sentence))
-        yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {words}")
+        message = normalize_message(legacy.first_clause(liveness.sentence))
+        yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {message}")
 
 
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
-    """The failures that no history shows."""
+    """Yield the crashes, broken invariants and failed checks that are not ignored. No history shows these."""
     yield from (_of_crash(crash) for crash in crashes if not crash.excuse)
     yield from (_of_finding(each) for each in sorted(findings, key=lambda each: each.time) if not each.is_ignored)
 
 
 def first_sign(run: Graded) -> Failure | None:
-    """The crash or the broken invariant behind a wrong answer, if the run has one. Otherwise its failure.
+    """Return a failed run's crash, broken invariant or failed check if it has one, or else its main failure.
 
-    Runs are named and grouped by it, because one bug gives a wrong answer in some runs, and only its sign in others.
+    Runs are named and grouped by this, because a bug that breaks an invariant is visible to clients only in some runs.
     """
     failure = failure_of(run)
     return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
 
 
 def fails_alike(run: Graded, repeat: Graded) -> bool:
-    """Whether the run has failed, and the repeat has the same failure."""
+    """Return whether `run` failed and its rerun has the same failure."""
     failure = failure_of(run)
     return failure is not None and failure.is_same(failure_of(repeat))
 
 
 def cause(run: Graded) -> str:
-    """Why the run did not pass, as campaigns store it; "" for a valid run. For example:
+    """Return why the run did not pass, as campaigns store it, or "" for a valid run. For example:
 
     one-vote: … has voted for … in term … but its vote is now …
     linearizable: stale read, of get
@@ -177,7 +184,7 @@ def cause(run: Graded) -> str:
 
 
 def cause_formerly(run: Graded) -> str:
-    """The cause that earlier versions gave to the run; "" if they gave the same.
+    """Return the cause that earlier releases assigned to the run, or "" if it is unchanged.
 
     They had less exact names for some anomalies, and also named runs after ignored invariants.
     """
@@ -191,7 +198,7 @@ def cause_formerly(run: Graded) -> str:
 
 
 def _of_answer(verdict: Verdict, run: Graded) -> Failure:
-    """A checker without evidence may list findings, or only give a reason."""
+    """Build the failure for an invalid verdict. Without a counterexample, use its first finding or its reason."""
     evidence: Evidence | None
     if verdict.evidence:
         evidence = verdict.evidence[0]
@@ -203,31 +210,31 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
         first = findings[0] if isinstance(findings, list) and findings else None
         anomaly = normalize_message(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
         reason, operation = anomaly or normalize_message(legacy.first_clause(verdict.reason)), ""
-    answers = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
-    time = max(answers, default=run.record.ended_at)
-    words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
+    end_times = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
+    time = max(end_times, default=run.record.ended_at)
+    message = f"{verdict.checker}: {reason}{_shown_by(operation)}"
     is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
-    name = anomaly if operation else words if is_term else verdict.checker
+    name = anomaly if operation else message if is_term else verdict.checker
     origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
-    return Failure("answer", origin, name, time, words, verdict, evidence, anomaly, operation)
+    return Failure("answer", origin, name, time, message, verdict, evidence, anomaly, operation)
 
 
 def _of_crash(crash: Crash) -> Failure:
     sentence = released_wording(crash.sentence)
-    words = f"crash: {normalize_message(sentence, (crash.node,))}"
-    origin = crash.origin or legacy.origin_of(words, sentence)
+    message = f"crash: {normalize_message(sentence, (crash.node,))}"
+    origin = crash.origin or legacy.origin_of(message, sentence)
     name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
     if origin.file and origin.function:
         name += f" in {origin.function}"
-    return Failure("crash", origin, name, crash.time, words, crash)
+    return Failure("crash", origin, name, crash.time, message, crash)
 
 
 def _of_finding(finding: Finding) -> Failure:
     name = finding.monitor
     if finding.is_assertion or finding.is_check:  # Their details differ from run to run.
         return Failure("check" if finding.is_check else "invariant", Origin(name), name, finding.time, name, finding)
-    words = normalize_message(finding.sentence, (finding.node,))
-    return Failure("invariant", Origin(name, finding.reason or words), name, finding.time, f"{name}: {words}", finding)
+    text = normalize_message(finding.sentence, (finding.node,))
+    return Failure("invariant", Origin(name, finding.reason or text), name, finding.time, f"{name}: {text}", finding)
 
 
 def _without_gaps(text: str) -> str:

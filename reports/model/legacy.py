@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from .record import Doubt
 
 WORDS: Final = 3
-"""A finding of so few words is part of a name, as in `set: lost`."""
+"""A finding of up to this many words is included in a failure's name, as in `set: lost`."""
 
 _REASONS: Final = re.compile(r", because |, so |; ")
 """Where the details of a sentence begin."""
@@ -39,7 +39,7 @@ _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
 
 
 def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ...]]:
-    """The fields `doubts` and `ignored` for a record or a campaign row that was stored without them."""
+    """Derive the fields `doubts` and `ignored` for a record or a campaign row that was stored without them."""
     doubts = [doubt for doubt, start in _DOUBTS.items() if sentence.startswith(start)]
     doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for each in warnings if each.startswith(start)]
     ignored = tuple(each for each in warnings if each.startswith("excused: "))
@@ -47,30 +47,30 @@ def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ..
 
 
 def violation_title(sentence: str) -> str:
-    """The title of a violation that a release up to 0.8 stored: its sentence without times."""
+    """Derive the title of a violation that a release up to 0.8 stored, by removing the times from its sentence."""
     if re.match(r"T\d+ comes before", sentence):
         return f"the transactions form a cycle: {sentence}"
-    return _TIMES.sub(lambda found: found[1] or "", sentence)
+    return _TIMES.sub(lambda match: match[1] or "", sentence)
 
 
 def first_clause(sentence: str) -> str:
-    """The part of a message that causes contain. Users' `known` patterns match causes, so this must not change."""
+    """Return the part of a message that goes into a cause. Do not change it: users' `known` patterns match causes."""
     return sentence.partition("; ")[0]
 
 
 def without_errors(sentence: str) -> str:
-    """The part of an inconclusive run's verdict that its cause contains."""
+    """Return the part of an inconclusive run's verdict that goes into its cause."""
     return sentence.partition("; errors: ")[0]
 
 
 def server_count(facts: Mapping[str, str]) -> int:
-    """The number of servers in the facts of a run; 0 if they do not state it."""
-    found = re.search(r"(\d+) servers?$", facts.get("world", ""))
-    return int(found[1]) if found else 0
+    """Parse the number of servers from a run's facts. Return 0 if they do not state it."""
+    match = re.search(r"(\d+) servers?$", facts.get("world", ""))
+    return int(match[1]) if match else 0
 
 
 def origin_of(cause: str, sentence: str = "", found_by: Sequence[str] = ()) -> Origin:
-    """The origin of a stored cause, as far as its text shows it. Most crashes lack their location.
+    """Derive an origin from the text of a stored cause. Most crashes lack their location.
 
     >>> origin_of("linearizable: stale read, of get").reason
     'stale read'
@@ -85,18 +85,18 @@ def origin_of(cause: str, sentence: str = "", found_by: Sequence[str] = ()) -> O
 
 
 def operation_of(cause: str) -> str:
-    """The operation that showed the anomaly, such as `get`; "" for other causes."""
-    found = _OPERATION.fullmatch(cause)
-    return found[2] if found else ""
+    """Return the operation that showed the anomaly, such as `get`, or "" if the cause names none."""
+    match = _OPERATION.fullmatch(cause)
+    return match[2] if match else ""
 
 
 def name_of_run(cause: str) -> str:
-    """The name of a stored run's failure."""
+    """Return the name of a stored run's failure."""
     return name_of(cause, [origin_of(cause).finder])
 
 
 def name_of(cause: str, found_by: Sequence[str]) -> str:
-    """The short name of a cause: its invariant, its anomaly, or its exception. `found_by` is that of the run.
+    """Return a cause's short name: its invariant, anomaly or exception. `found_by` lists the run's finders.
 
     >>> name_of("one-vote: … has voted for … in term …", ["one-vote"])
     'one-vote'
@@ -111,27 +111,27 @@ def name_of(cause: str, found_by: Sequence[str]) -> str:
     finding = cause.removeprefix(finder).removeprefix(": ")
     if finder == "crash":
         return _without_gaps(_ENDING.sub(":", cause)).rstrip(": ")
-    if shown := _OPERATION.fullmatch(finding):
-        return shown[1]
+    if match := _OPERATION.fullmatch(finding):
+        return match[1]
     is_short = "…" not in finding and len(finding.split()) <= WORDS
     return cause if is_short else finder
 
 
 def finder_of(cause: str, found_by: Sequence[str]) -> str:
-    """The checker or invariant with which the cause begins, or `crash` or `liveness`; "" if the run has not failed."""
+    """Return the cause's prefix: a checker, an invariant, `crash` or `liveness`. Return "" if the run did not fail."""
     return max((name for name in found_by if f"{cause}: ".startswith(f"{name}: ")), key=len, default="")
 
 
 def title(cause: str) -> str:
-    """A cause in full, for people. The cause itself is stored and compared, so its wording stays."""
-    if found := re.fullmatch(r"linearizable: (.+), of (\S+)", cause):
-        return found[1] if found[2] in ("read", "get") else f"{found[1]}, seen by {found[2]}"
+    """Format a cause for display. The cause itself is stored and compared, so it cannot be reworded."""
+    if match := re.fullmatch(r"linearizable: (.+), of (\S+)", cause):
+        return match[1] if match[2] in ("read", "get") else f"{match[1]}, seen by {match[2]}"
     if cause.startswith("vacuous: hardly anything"):
         return "too few operations succeeded under faults"
     if cause.startswith("vacuous: only … of … operations"):
         return "vacuous: too few operations succeeded before the final requests"
     if cause.startswith(("vacuous: no fault was tested", "vacuous: no operation succeeded during")):
-        return re.sub(r" ([,:])", r"\1", cause)  # where the faults stood in brackets
+        return re.sub(r" ([,:])", r"\1", cause)  # Removing the faults in parentheses left a space.
     return "no fault had an effect" if re.match(r"inert: … faults? w\w+ planned", cause) else cause
 
 

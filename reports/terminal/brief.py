@@ -70,7 +70,7 @@ def shrinking_line(small: Size, original: Size, violation: Violation, original_v
 
 
 def subject(record: RunRecord) -> str:
-    """The system, the planted bug and the seed of a run."""
+    """Format a run's system, planted bug and seed."""
     facts = dict(record.facts)
     return ", ".join(
         facts[name] if name == "system" else f"{name} {facts[name]}"
@@ -97,9 +97,9 @@ def again_lines(record: RunRecord) -> list[Line]:
 
 def counterexample(record: RunRecord, violation: Violation, width: int) -> list[Line]:
     """Return the lines above the verdict: the key events, and a traceback or proof if they do not replace it."""
-    story = record.story or TraceSummary(sentences=())
-    rows = [_without_message(row, violation) for row in story.main_rows]
-    lines = [*table_lines(rows, record.started_at, width), *state_lines(story, width)]
+    summary = record.story or TraceSummary(sentences=())
+    rows = [_without_message(row, violation) for row in summary.main_rows]
+    lines = [*table_lines(rows, record.started_at, width), *state_lines(summary, width)]
     lines += _unlisted_finding(record, violation, rows)
     lines += raw_response_lines(record)
     is_about_one_value = bool(violation.allowed) or violation.key is not None
@@ -127,10 +127,10 @@ def _unlisted_finding(record: RunRecord, violation: Violation, rows: Sequence[Ta
 
 
 def _shortened(evidence: list[Line], crux: Sequence[int]) -> list[Line]:
-    """Cut long evidence from its start, but keep the wrong response and the operation that it contradicts."""
+    """Drop the first lines of a long counterexample, but keep the two conflicting operations in `crux`."""
     excess = len(evidence) - MOST_EVIDENCE_LINES
     if excess <= 1:
         return evidence
     cut = [position for position in range(len(evidence)) if position not in crux][:excess]
-    kept = [line for position, line in enumerate(evidence) if position not in cut]
-    return [Line(f"  … {pluralize(len(cut), 'more line')} in the report", "dim"), *kept]
+    remaining = [line for position, line in enumerate(evidence) if position not in cut]
+    return [Line(f"  … {pluralize(len(cut), 'more line')} in the report", "dim"), *remaining]

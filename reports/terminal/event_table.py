@@ -37,11 +37,11 @@ class Columns:
     def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> "Columns":
         """Return the layout that needs the fewest lines and omits the fewest fields."""
         time = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
-        place = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
+        node_width = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
         code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
         code = min(code, width // 3)
-        room = max(NARROWEST_COLUMN, width - time - place - 3 * len(_GAP) - (code and code + len(_GAP)))
-        columns = cls(origin, time, place, room, code=code)
+        room = max(NARROWEST_COLUMN, width - time - node_width - 3 * len(_GAP) - (code and code + len(_GAP)))
+        columns = cls(origin, time, node_width, room, code=code)
         with_effects = [row.cells for row in rows if row.cells.effects]
         shared = room - len(_GAP)
         if code and not with_effects:  # Keep the code next to its event.
@@ -99,8 +99,8 @@ class Columns:
     def _side_by_side(self, event: str, effect: str) -> str:
         return f"{event:{self.event}}{_GAP}{effect}"
 
-    def _line(self, marker: str, time: str, place: str, body: str, code: str) -> str:
-        cells = [time.rjust(self.time), place.ljust(self.place), body.ljust(self._body_width)]
+    def _line(self, marker: str, time: str, node: str, body: str, code: str) -> str:
+        cells = [time.rjust(self.time), node.ljust(self.place), body.ljust(self._body_width)]
         return f"{marker} {_GAP.join([*cells, code] if self.code else cells)}".rstrip()
 
 
@@ -130,13 +130,13 @@ def state_lines(story: TraceSummary, width: int = WIDTH) -> Iterator[Line]:
 
 
 def conclusion_lines(story: TraceSummary) -> list[Line]:
-    """The labelled conclusions. Releases up to 0.7 stored only a note."""
+    """Return the labelled conclusions. Releases up to 0.7 stored only a note."""
     texts = [f"{label}: {value}" for label, value in story.conclusions] or [story.note]
     return [Line(truncate_text(text, 1_000)) for text in texts if text]
 
 
 def story_text(story: TraceSummary, origin: int, width: int = WIDTH) -> list[str]:
-    """The table and the conclusions as plain text."""
+    """Return the table, any final state and the conclusions as plain text."""
     lines = (*table_lines(story.main_rows, origin, width), *state_lines(story, width), *conclusion_lines(story))
     return [line.text for line in lines]
 
@@ -144,12 +144,12 @@ def story_text(story: TraceSummary, origin: int, width: int = WIDTH) -> list[str
 def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
     """Return an event with the fields that fit into `height` lines."""
     start = " ".join(filter(None, (cells.label, truncate_text(cells.payload, LONGEST_PAYLOAD))))
-    shown = [start, *cells.fields[: cells.required_fields]]
-    height = max(height, len(_packed([*shown, cells.note], width, " ")))
+    parts = [start, *cells.fields[: cells.required_fields]]
+    height = max(height, len(_packed([*parts, cells.note], width, " ")))
     for field in cells.fields[cells.required_fields :]:
-        if len(field) <= width and len(_packed([*shown, field, cells.note], width, " ")) <= height:
-            shown.append(field)
-    return _packed([*shown, cells.note], width, " ") or [""]
+        if len(field) <= width and len(_packed([*parts, field, cells.note], width, " ")) <= height:
+            parts.append(field)
+    return _packed([*parts, cells.note], width, " ") or [""]
 
 
 def _packed(parts: Sequence[str], width: int, separator: str) -> list[str]:

@@ -15,7 +15,7 @@ from .verbose import headline
 
 
 def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> Iterator[str]:
-    """The verdict, and for a failure the operations that show it and its key events."""
+    """Yield the verdict and, for a failure, its counterexample and key events."""
     yield printable(headline(record).text)
     yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
     for verdict in verdicts:

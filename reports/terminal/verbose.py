@@ -1,4 +1,4 @@
-"""Builds the lines that the terminal shows of one run, each with a tone."""
+"""Builds the verbose terminal output of one run, as lines with a tone."""
 
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ..model.violation import Violation
 
 TONES: Final[dict[str, Tone]] = {"valid": "good", "invalid": "bad", "crashed": "bad"}
-"""The tone of a grade; all others are `unsure`."""
+"""The tone of each verdict. All others are `unsure`."""
 
 STYLES: Final[dict[Tone, str]] = {
     "plain": "",
@@ -35,19 +35,19 @@ STYLES: Final[dict[Tone, str]] = {
 }
 
 MOST_EVIDENCE: Final = 5
-"""How many pieces of evidence are spelt out in the terminal; the page has them all."""
+"""The maximum number of counterexamples in the terminal. The HTML report has more."""
 
 MOST_FAULTS: Final = 20
-"""How many faults are listed in the terminal; the page has them all."""
+"""The maximum number of faults in the terminal. The HTML report lists all."""
 
 
 def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
-    """The run in words: the verdict, and all that there is to say of it."""
+    """Return the verdict line, followed by all details."""
     return (headline(record), *details(record, history, verdicts))
 
 
 def headline(record: "RunRecord") -> Line:
-    """The grade, and why."""
+    """Return the line with the verdict and its reason."""
     return Line(f"{verdict_label(record.grade)}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
 
 
@@ -58,7 +58,7 @@ def details(
     smallest: "CheckedRun | None" = None,
     width: int = 120,
 ) -> tuple[Line, ...]:
-    """The run in words, after its grade. If it was shrunk, the story is that of the `smallest` run."""
+    """Return the lines below the verdict. If the run was shrunk, the key events come from the `smallest` run."""
     return (
         *_facts(record),
         *_evidence(record, history, verdicts),
@@ -76,7 +76,7 @@ def details(
 
 
 def place_lines(record: "RunRecord") -> Iterator[Line]:
-    """What repeats have shown: the place of the failure, and whether an invariant leads to a wrong answer."""
+    """Yield the results of reruns: the failure's location, and whether a broken invariant can affect clients."""
     if record.place:
         from ..metrics.crash_points import place_label
 
@@ -88,7 +88,7 @@ def place_lines(record: "RunRecord") -> Iterator[Line]:
 
 
 def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
-    """Introduces the smallest run."""
+    """Yield the heading of the shrunk run."""
     from ..model.checked_run import shrinkage
 
     yield Line("")
@@ -96,7 +96,7 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
 
 
 def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
-    """The violation, its evidence, and the answers that would have been right."""
+    """Yield the violation, its counterexample, and the expected responses."""
     yield Line(
         f"{violation.heading}: {sanitize_text(violation.title if violation.log else violation.sentence, 1_000)}", "bad"
     )
@@ -104,7 +104,7 @@ def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterat
 
 
 def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
-    """The operations that prove a violation, or the log and the traceback of a crash."""
+    """Yield the operations that prove a violation, or the log and traceback of a crash."""
     yield from (Line(f"    {sanitize_text(text, 1_000)}") for text in violation.log)
     if labelled and violation.evidence and violation.operation is not None:
         yield Line("  Counterexample (only the operations that prove the violation):", "dim")
@@ -112,7 +112,7 @@ def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterato
 
 
 def finding_lines(record: "RunRecord") -> Iterator[Line]:
-    """The invariants that were broken."""
+    """Yield a line for each broken invariant and failed check."""
     clock = TimeFormat(record.started_at)
     for finding in record.findings:
         where = clock.at(finding.time) if finding.is_check else f"{finding.node}, {clock.at(finding.time)}"
@@ -120,7 +120,7 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
 
 
 def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
-    """The table of key events, and the conclusions."""
+    """Yield the table of key events, and the conclusions."""
     if record.story is not None:
         from .event_table import conclusion_lines, state_lines, table_lines
 
@@ -132,7 +132,7 @@ def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
 
 
 def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
-    """The requests and responses of a declared store for the operations of the counterexample."""
+    """Yield a declared store's raw requests and responses for the counterexample's operations."""
     if record.responses:
         from ..counterexample.responses import response_lines
 
@@ -140,29 +140,29 @@ def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
 
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
-    """The events in `results.json`, for a run without a stored trace. Releases up to 0.7 stored none."""
-    story, clock = record.story, TimeFormat(record.started_at, 4)
-    if story is None or not story.events:
+    """Yield the events in `results.json`, for a run without a stored trace, as from releases up to 0.7."""
+    trace_summary, clock = record.story, TimeFormat(record.started_at, 4)
+    if trace_summary is None or not trace_summary.events:
         return
     yield Line("")
-    has_code = any(event.code for event in story.events)
-    below = ", each with the lines that it executed" if has_code else ""
-    yield Line(f"Relevant events{below}:", "strong")
-    first: dict[str, int] = {}
-    for event in story.events:
+    has_code = any(event.code for event in trace_summary.events)
+    suffix = ", each with the lines that it executed" if has_code else ""
+    yield Line(f"Relevant events{suffix}:", "strong")
+    first_seen: dict[str, int] = {}
+    for event in trace_summary.events:
         when = clock.at(event.time)
         yield Line(f"  {when}  {event.text}")
         if event.code:
-            earlier = first.setdefault(event.code, event.time)
+            earlier = first_seen.setdefault(event.code, event.time)
             code = event.code if earlier == event.time or len(event.code) < 30 else f"same as at {clock.at(earlier)}"
             yield Line(f"  {'':{len(when)}}    {code}", "dim")
-    if story.states:
+    if trace_summary.states:
         yield from (Line(""), Line("Final server state:", "strong"))
-        yield from (Line(f"  {text}") for text in story.states)
+        yield from (Line(f"  {text}") for text in trace_summary.states)
 
 
 def trail_lines(record: "RunRecord") -> Iterator[Line]:
-    """Where the values of the counterexample were seen in the transfers and files of external programs."""
+    """Show where the counterexample's values appeared in the transfers and files of external programs."""
     trails = record.story.trails if record.story else ()
     for trail in trails:
         yield from (Line(""), Line(f"{trail.heading} (a byte search can miss or misidentify a value):", "strong"))
@@ -170,14 +170,14 @@ def trail_lines(record: "RunRecord") -> Iterator[Line]:
 
 
 def paint(lines: Sequence[Line]) -> "Text":
-    """The lines as one piece of text for a rich console."""
+    """Join the lines into styled text for a Rich console."""
     from rich.text import Text
 
     return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)
 
 
 def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
-    """The rows as columns: the first `left` flush left, the others flush right."""
+    """Format rows as columns. The first `left` columns are left-aligned, and the others right-aligned."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         cells = (
@@ -195,15 +195,15 @@ def _facts(record: "RunRecord") -> Iterator[Line]:
 def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
     from ..counterexample.explain import explanations
 
-    found = [each for verdict in verdicts for each in explanations(verdict, history, record.started_at)]
-    for explanation in found[:MOST_EVIDENCE]:
+    explained = [each for verdict in verdicts for each in explanations(verdict, history, record.started_at)]
+    for explanation in explained[:MOST_EVIDENCE]:
         yield Line("")
         first, *rest = explanation.lines()
         yield Line(f"{anomaly_name(explanation.anomaly)}: {first}", "bad")
         yield from map(_evidence_line, rest)
-    if len(found) > MOST_EVIDENCE:
+    if len(explained) > MOST_EVIDENCE:
         yield Line(
-            f"  … and counterexamples for {pluralize(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim"
+            f"  … and counterexamples for {pluralize(len(explained) - MOST_EVIDENCE, 'more key')} in the report", "dim"
         )
 
 
@@ -226,11 +226,11 @@ def _beyond(record: "RunRecord") -> Iterator[Line]:
 
 def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line]:
     tones: dict[Validity, Tone] = {Validity.VALID: "good", Validity.INVALID: "bad", Validity.UNKNOWN: "unsure"}
-    nothing = record.tested is not None and not record.tested.succeeded
+    has_no_successes = record.tested is not None and not record.tested.succeeded
     yield Line("")
     for verdict in verdicts:
-        said = "nothing to check" if nothing and verdict.validity is Validity.VALID else verdict.reason
-        yield Line(f"{verdict.checker}: {verdict_name(verdict.validity)}. {said}", tones[verdict.validity])
+        reason = "nothing to check" if has_no_successes and verdict.validity is Validity.VALID else verdict.reason
+        yield Line(f"{verdict.checker}: {verdict_name(verdict.validity)}. {reason}", tones[verdict.validity])
 
 
 def _liveness(record: "RunRecord") -> Iterator[Line]:
@@ -259,10 +259,15 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     clock = TimeFormat(record.started_at)
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MOST_FAULTS]:
-        what = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
-        on = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
+        result = effect.done + (f" ({format_fault_detail(effect.downgraded)})" if effect.downgraded else "")
+        targets = truncate_text(format_fault_detail(effect.detail), 80) or ", ".join(effect.targets) or "–"
         rows.append(
-            (f"{fault_name(effect.family)} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what)
+            (
+                f"{fault_name(effect.family)} #{effect.unit}",
+                targets,
+                clock.between(effect.started, effect.stopped),
+                result,
+            )
         )
     yield Line("")
     for position, text in enumerate(aligned(rows, left=4)):

@@ -105,7 +105,7 @@ def _with_messages(
 
 
 def _key_legend(fields: Mapping[str, Any], keys: Mapping[str, Value]) -> str:
-    """The history's names for the numbered keys in a message.
+    """Return the history's names for the numbered keys in a message.
 
     >>> _key_legend({"entries": [{"key": 0, "value": 7}]}, {"0": "x"})
     '(key 0 is x)'

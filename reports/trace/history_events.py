@@ -61,7 +61,7 @@ def nemesis_event(event: NemesisEvent) -> Event:
 
 
 def fault_text(family: str, detail: str) -> str:
-    """A fault with its targets. The sides of a partition are shown as sets.
+    """Format a fault with its targets. The sides of a partition are shown as sets.
 
     >>> fault_text("partition", "s1 | s2 vs (isolate)")
     'partition {s1} / {s2, vs}'

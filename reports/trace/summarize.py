@@ -133,7 +133,7 @@ def _code(trace: Trace, event: Event) -> str:
 
 
 def _ranges(lines: Sequence[int]) -> str:
-    """Sorted numbers as ranges.
+    """Format sorted numbers as ranges.
 
     >>> _ranges((3, 4, 5, 9))
     '3-5 9'

@@ -23,7 +23,7 @@ def shown(data: bytes, limit: int, focus: int = 0) -> str:
 
 
 def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
-    """The data as 32-bit integers if most of them are small, as in a C struct; otherwise "".
+    """Format the data as 32-bit integers if most are small, as in a C struct. Otherwise return "".
 
     If that takes more than `limit` characters, it shows the start, and the end or else the offset `focus`.
 

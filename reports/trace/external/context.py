@@ -69,7 +69,7 @@ class Context:
         return islice(_around(ids, self._focus, before=3), most)
 
     def _log_lines(self, most: int) -> Iterator[int]:
-        """Return the nearest lines, and the last earlier line of each pattern, so that noise cannot hide a rare line."""
+        """Return the nearest lines, and each pattern's last earlier line, so that noise cannot hide a rare line."""
         ids = self._ids("log", "report")
         last_of_pattern = {}
         for id in ids[: bisect_left(ids, self._focus)]:

@@ -45,7 +45,7 @@ def pattern_of(line: LogLine) -> str:
 
 
 def log_text(line: str) -> str:
-    """The line itself. A line in JSON starts with its message.
+    """Format a log line. For a JSON line, put the message first and omit the timestamp.
 
     >>> log_text('{"ts": 7, "term": 3, "msg": "lost leader"}')
     'lost leader | term=3'

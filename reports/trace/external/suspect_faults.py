@@ -24,7 +24,7 @@ ELECTION: Final = SECOND
 def faults_and_failovers(
     observed: ExternalTimeline, operations: Sequence[Operation], involved: Collection[InjectedFault]
 ) -> Selected:
-    """Select the suspects for a counterexample. The last of the `operations` must be the one with the invalid result."""
+    """Select the suspects for a counterexample. The last of the `operations` must have the invalid result."""
     failovers = _failovers(observed, [observed.server_of(each) for each in operations], *_extent(operations))
     for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
         yield fault.ref, KeyEventReason("fault near the counterexample", RELEVANT if index else IMPORTANT)

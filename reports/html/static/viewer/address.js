@@ -8,7 +8,7 @@ export function readAddress() {
 }
 
 /**
- * Writes the parts of the view that differ from those with which the report opens.
+ * Writes the parts of the view that differ from the initial view.
  * @param {string} run
  * @param {Store} store
  */

@@ -16,7 +16,7 @@ export const LEVELS = [
 const searchTexts = new WeakMap();
 
 /**
- * A search, a type or a source line applies to all events, whatever level was chosen.
+ * A search, a type or a source line applies to all events, regardless of the chosen level.
  * @param {Filter} filter
  */
 export function levelOf(filter) {

@@ -15,7 +15,7 @@ import { statePanel } from "./state-panel.js";
  * @typedef {object} Panel
  * @property {string} name
  * @property {string} title
- * @property {HTMLElement} [control] It is shown beside the titles while the panel is open.
+ * @property {HTMLElement} [control] A control that is shown next to the tabs while the panel is open.
  * @property {(pane: HTMLElement, event: TraceEvent) => void} draw
  */
 

@@ -79,7 +79,7 @@ export class Lanes {
    */
   draw(event) {
     const svg = shape("svg", { width: this.width, height: ROW_HEIGHT, "aria-hidden": "true" });
-    // Statuses are known by time. Of several events at one time, one is the `turn` at which a lane changes.
+    // Statuses are recorded by time. Among simultaneous events, `turn` is the one at which the lane's status changes.
     const simultaneous = this.run.eventsByTime.get(event.time) ?? [event];
     for (const { nodes } of this.#lanes) {
       const x = this.#x(nodes[0]);

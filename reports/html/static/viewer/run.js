@@ -97,7 +97,7 @@ export class Run {
   }
 
   /**
-   * Such as `server.py:92`.
+   * Formats a location, as in `server.py:92`.
    * @param {Location} location
    */
   locationText(location) {

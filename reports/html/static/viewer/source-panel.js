@@ -97,7 +97,7 @@ function listing(store, event, call) {
 }
 
 /**
- * The effects of an event, to show beside the lines that had them.
+ * The effects of an event, to show beside the lines that caused them.
  * @param {TraceEvent} event
  */
 function notesOf({ changes = [], sends = [], files = [] }) {

@@ -1,4 +1,4 @@
-// A border between two panes that can be dragged.
+// A draggable border between two panes.
 
 import { element } from "./dom.js";
 

@@ -5,7 +5,7 @@ import { areEqual, children, hasFields, isObject, overlap, valueAt } from "./val
 
 /** @import { Change, Fields, Path, TraceEvent, TraceWindow, Value } from "./types.js" */
 
-/** A state is cached after every so many writers, so that a step costs the same anywhere in a long run. */
+/** The number of state-changing events between cached states. Caching bounds the changes to apply per step. */
 const CHECKPOINT_INTERVAL = 64;
 
 export class States {

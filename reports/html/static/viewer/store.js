@@ -54,7 +54,7 @@ export class Store {
   /**
    * Selects an event, and adds its row to the table if it is hidden.
    * @param {TraceEvent | undefined} event
-   * @param {Partial<Selection>} item The operation or log line for which the event stands.
+   * @param {Partial<Selection>} item The operation or log line that the event represents.
    */
   select(event, item = {}) {
     if (!event) return;

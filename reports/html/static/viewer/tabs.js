@@ -1,4 +1,4 @@
-// Switches between the tabs, and connects those that Python has rendered to the selection.
+// Switches between the tabs, and connects the pre-rendered tabs to the selection.
 
 import { element, fill, find, findAll, link, soft } from "./dom.js";
 import { mountWatch } from "./field-panel.js";
@@ -75,7 +75,7 @@ function mountMetrics(tab, store) {
 }
 
 /**
- * Elements with `data-operation` or `data-event` select it.
+ * Makes each element with `data-operation` or `data-event` select that operation or event when clicked.
  * @param {HTMLElement} root
  * @param {Store} store
  */

@@ -112,7 +112,7 @@ export type RunData = {
   is_redacted: boolean;
 };
 
-/** The one selection of all tabs. `event` is the last event up to `time` if the selected item has none of its own. */
+/** The selection that all tabs share. If the selected item has no event, `event` is the last one up to `time`. */
 export type Selection = { time: number; event?: TraceEvent; operation?: number; log?: number };
 
 export type Filter = {
