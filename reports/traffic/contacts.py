@@ -31,7 +31,9 @@ class Contacts:
         """
         sent = self._sent.get(operation.node or "", [])
         first = bisect_left(sent, operation.invoked, key=lambda each: each.sent)
-        last = bisect_right(sent, operation.completed or operation.invoked, key=lambda each: each.sent)
+        # A request that is sent at the instant of the completion belongs to the next operation.
+        until = max(operation.invoked, (operation.completed or 0) - 1)
+        last = bisect_right(sent, until, key=lambda each: each.sent)
         requests = [each for each in sent[first:last] if each.dst in self._servers]
         if not requests:
             return ""

@@ -154,6 +154,13 @@ def test_the_connections_show_the_server_of_an_operation(messages: str, server: 
     assert contacts.server_of(replace(read, node="c0")) == server
 
 
+def test_a_request_sent_at_the_completion_belongs_to_the_next_operation() -> None:
+    history = build([(0, "read", None, None, "ok", 10, 20)])
+    read = replace(history.operations[0], node="c0")
+    transfers = [transfer("c0", "n1", 10), transfer("n1", "c0", 15), transfer("c0", "n2", 20)]
+    assert Contacts(WAKING.names, transfers).server_of(read) == "n1"
+
+
 def test_the_page_shows_a_paused_leader() -> None:
     history = build([*STALE, (0, "read", None, 2, "ok", 9000, 9001)], nemesis=during("pause", 1000, 3000, "n2"))
     page = render(record(findings=()), history, [judge(history, "stale read", [0, 1, 2])], WAKING, run_id="7ef4")
