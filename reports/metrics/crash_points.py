@@ -41,7 +41,7 @@ class RunCoverage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     unplaced: str = ""
     """The key of the run's failure, if no single site reproduces it."""
     masked_by: str = ""
-    """The type of the last injected fault, if the failure was not localized to a site."""
+    """The type of the fault during or after which the run failed, if the failure was not localized to a site."""
     has_sites: bool = False
     untried: int = 0
     """The number of sites that this crash-point run has seen, and that no run has tried yet."""
