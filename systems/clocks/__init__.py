@@ -1,4 +1,4 @@
-"""Clocks: logical ones with causal broadcast, and real ones that are kept together (Cristian, Berkeley)."""
+"""Logical clocks with causal broadcast, and physical clock synchronization (Cristian, Berkeley)."""
 
 from .systems import berkeley, causal_broadcast, cristian
 

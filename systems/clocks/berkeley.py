@@ -1,8 +1,8 @@
-"""Clocks that are kept together though none of them is right (Gusella & Zatti, "The accuracy of the clock
-synchronization achieved by TEMPO in Berkeley UNIX 4.3BSD", IEEE TSE 1989).
+"""Clock synchronization without a reference clock (Gusella & Zatti, "The accuracy of the clock synchronization achieved
+by TEMPO in Berkeley UNIX 4.3BSD", IEEE TSE 1989).
 
-A master asks the others what their clocks show, averages the differences to its own, leaves out clocks that differ too
-much from most, and tells each by how much to correct itself. The master is not elected here: it is the first node.
+A master polls the members' clocks, averages their offsets without the outliers, and sends each member a correction.
+Here the master is the first node, and is not elected.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,23 +13,23 @@ from ..own_server import Answer, Ask
 from .cristian import DRIFT
 
 PERIOD: Final = 300_000_000
-"""How often the master asks (nanoseconds)."""
+"""The polling interval (nanoseconds)."""
 
 WAIT: Final = 100_000_000
-"""How long it waits for answers (nanoseconds)."""
+"""How long the master waits for readings (nanoseconds)."""
 
 GAMMA: Final = 2_000_000_000
-"""Clocks of the same group differ by no more than this (nanoseconds)."""
+"""The maximum difference between the clocks that are averaged (nanoseconds)."""
 
 
 class Poll(Message):
-    """What does your clock show? The rounds of a master are numbered, across its restarts too."""
+    """Requests a clock reading. Round numbers increase even across the master's restarts."""
 
     round: int
 
 
 class Reading(Message):
-    """My clock showed this when I was asked (nanoseconds). `epoch` is the number of my restarts."""
+    """A member's clock when it was polled (nanoseconds). `epoch` is its restart count."""
 
     round: int
     epoch: int
@@ -37,8 +37,7 @@ class Reading(Message):
 
 
 class Adjust(Message):
-    """Correct your clock by this much, if you were not restarted since. By `error` it may differ from the group's then
-    (nanoseconds)."""
+    """A correction and its error bound (nanoseconds). It is ignored if the member has restarted since `epoch`."""
 
     round: int
     epoch: int
@@ -47,8 +46,7 @@ class Adjust(Message):
 
 
 class Difference(NamedTuple):
-    """How far another clock is ahead of the master's, and by how much that may be wrong (nanoseconds), in the life of
-    its node with this number."""
+    """A member's offset from the master's clock, its error bound (nanoseconds), and the member's restart count."""
 
     ahead: int
     error: int
@@ -56,27 +54,27 @@ class Difference(NamedTuple):
 
 
 class Member(Node):
-    """Has a clock that was set wrong by `skew` nanoseconds, that drifts, and that is corrected.
+    """A node with a drifting clock that starts `skew` nanoseconds off.
 
-    Until it is, and after a restart, it answers nobody.
+    After each start, it ignores clients until its first correction.
     """
 
     def __init__(self, skew: int) -> None:
         self.offset = skew
-        """What is added to the clock of the machine."""
+        """The offset added to the local clock."""
         self.polled = (0, 0)
-        """The last round in which it was asked, and what the machine's clock showed then."""
+        """The round and local time of the latest poll."""
         self.round = 0
         """The last round in which it was corrected."""
         self.error = 0
         self.since = 0
-        """How far it may have been from the group's clock when the machine's clock showed `since`."""
+        """The local time at which the bound `error` held."""
 
     def role(self) -> str:
         return "member"
 
     def clock(self, ctx: Context) -> int:
-        """What its clock shows."""
+        """Return the corrected time."""
         return ctx.now + self.offset
 
     def on_Poll(self, ctx: Context, src: str, msg: Poll) -> None:
@@ -90,11 +88,11 @@ class Member(Node):
             self.corrected(msg.round, msg.error, self.polled[1])
 
     def concerns(self, ctx: Context, msg: Adjust) -> bool:
-        """Whether the clock was last asked in this round, and is as it was then."""
+        """Return whether the correction is for the latest poll of this incarnation, and has not been applied."""
         return msg.epoch == ctx.epoch and self.round < msg.round == self.polled[0]
 
     def corrected(self, round: int, error: int, since: int) -> None:
-        """From now on the clock is that of the group."""
+        """Record the round and error bound of a correction."""
         self.round, self.error, self.since = round, error, since
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:
@@ -104,14 +102,14 @@ class Member(Node):
 
 
 class Master(Member):
-    """The member that asks the others."""
+    """The member that polls and corrects the others."""
 
     def __init__(self, skew: int, members: Sequence[str]) -> None:
         super().__init__(skew)
         self.members = tuple(members)
         self.count = 0
         self.asking = (0, 0)
-        """The present round, and what the machine's clock showed when it began; round 0: none."""
+        """The current round (0 if none), and the local time at its start."""
         self.differences: dict[str, Difference] = {}
 
     def start(self, ctx: Context) -> None:
@@ -135,13 +133,13 @@ class Master(Member):
             self.differences[src] = self.difference(ctx, msg, ctx.now - self.asking[1])
 
     def difference(self, ctx: Context, reading: Reading, round_trip: int) -> Difference:
-        """The answer took between nothing and the whole round trip, during which the other clock went on."""
+        """Estimate a member's offset. The reading's age is between zero and the full round-trip time."""
         longest = round_trip * (1 + DRIFT) / (1 - DRIFT)
         ahead = reading.clock + round_trip // 2 - self.clock(ctx)
         return Difference(ahead, int(longest) - round_trip // 2 + 1, reading.epoch)
 
     def on_timer_conclude(self, ctx: Context) -> None:
-        """Correct everybody who has answered, if most agree."""
+        """Correct every member that responded, if a majority of all clocks agree."""
         number, begun = self.asking
         self.asking = (0, 0)
         agreeing = self.agreeing(self.differences)
@@ -157,11 +155,11 @@ class Master(Member):
         self.corrected(number, 0, begun)
 
     def correct(self, ctx: Context, member: str, by: Adjust) -> None:
-        """Tell a member. What it is told holds whenever it arrives, since it is a difference."""
+        """Send a correction. It is relative, so a delay does not invalidate it."""
         ctx.send(member, by)
 
     def agreeing(self, differences: Mapping[str, Difference]) -> dict[str, Difference]:
-        """The largest group of clocks that do not differ much: the fault-tolerant average is theirs."""
+        """Return the largest set of clocks within GAMMA of each other, for the fault-tolerant average."""
         groups = [
             {name: each for name, each in differences.items() if 0 <= each.ahead - lowest.ahead <= GAMMA}
             for lowest in differences.values()

@@ -14,17 +14,17 @@ from ..own_server import Answer, Ask
 from ..replicated import Data
 
 EXCHANGE: Final = 200_000_000
-"""How often a process says what it has, so that it is told what it lacks (nanoseconds)."""
+"""How often a process sends its vector clock to request missing posts (nanoseconds)."""
 
 BATCH: Final = 20
-"""How many posts it is told of at once."""
+"""The maximum number of posts resent per request."""
 
 Vector = tuple[int, ...]
-"""How many posts of each process, in the order of the processes."""
+"""The number of posts from each process, in member order."""
 
 
 class Post(Message):
-    """What was broadcast: the posts of `origin` are numbered from 1. `lamport` and `vector` are its stamps."""
+    """A broadcast value with its Lamport and vector timestamps. Each origin numbers its posts from 1."""
 
     origin: int
     number: int
@@ -34,13 +34,13 @@ class Post(Message):
 
 
 class Seen(Message):
-    """I have delivered these: what do I lack?"""
+    """Reports the sender's delivered posts, and requests the missing ones."""
 
     vector: tuple[int, ...]
 
 
 class Process(Node):
-    """One of the processes that broadcast to each other. Whatever it has delivered is on its disk."""
+    """A member of the broadcast group. It persists every post that it delivers."""
 
     def __init__(self, members: Sequence[str], me: str) -> None:
         self.members = tuple(members)
@@ -49,7 +49,7 @@ class Process(Node):
         self.vector: Vector = (0,) * len(members)
         self.delivered: list[Post] = []
         self.waiting: dict[tuple[int, int], Post] = {}
-        """Posts that came before what they depend on."""
+        """Posts that arrived before their dependencies, by (origin, number)."""
 
     def start(self, ctx: Context) -> None:
         for key in ctx.storage.keys("post/"):
@@ -77,7 +77,6 @@ class Process(Node):
             ctx.send(member, post)
 
     def others(self) -> list[str]:
-        """The other processes."""
         return [member for number, member in enumerate(self.members) if number != self.me]
 
     def on_Post(self, ctx: Context, src: str, msg: Post) -> None:
@@ -86,7 +85,7 @@ class Process(Node):
             self.deliver_ready(ctx)
 
     def deliver_ready(self, ctx: Context) -> None:
-        """Deliver what waited for nothing else."""
+        """Deliver waiting posts until none is ready."""
         while ready := [post for post in self.waiting.values() if self.is_ready(post)]:
             for post in ready:
                 del self.waiting[post.origin, post.number]
@@ -101,7 +100,7 @@ class Process(Node):
         )
 
     def deliver(self, ctx: Context, post: Post) -> None:
-        """Write a post down and accept it."""
+        """Store a post and apply it."""
         ctx.storage.put(f"post/{len(self.delivered):08}", post)
         self.accept(post)
 

@@ -1,4 +1,4 @@
-"""Planted bugs of the systems of clocks."""
+"""Planted bugs for the clock systems."""
 
 from collections.abc import Callable, Mapping
 
@@ -12,7 +12,7 @@ from .cristian import Cristian, Sample, Time
 
 
 class StandingClock(Process):
-    """Does not advance Lamport's clock when something is delivered that others have stamped."""
+    """Does not advance its Lamport clock when it delivers another process's post."""
 
     def accept(self, post: Post) -> None:
         before = self.lamport
@@ -22,7 +22,7 @@ class StandingClock(Process):
 
 
 class TakesOver(Process):
-    """Takes over the vector of what it delivers instead of joining it with its own."""
+    """Copies a delivered post's vector clock instead of merging it."""
 
     def accept(self, post: Post) -> None:
         super().accept(post)
@@ -31,7 +31,7 @@ class TakesOver(Process):
 
 
 class DeliversAtOnce(Process):
-    """Delivers whatever arrives."""
+    """Delivers posts on arrival."""
 
     def is_ready(self, post: Post) -> bool:
         return all((post.origin, post.number) != (each.origin, each.number) for each in self.delivered)
@@ -45,7 +45,7 @@ class SenderOnly(Process):
 
 
 class Unsynced(Process):
-    """Sends posts, and answers, before they are on its disk: after a restart it uses their numbers again."""
+    """Sends posts and responses without syncing, so it reuses post numbers after a restart."""
 
     def broadcast(self, ctx: Context, value: object) -> None:
         vector = tuple(count + (member == self.me) for member, count in enumerate(self.vector))
@@ -59,7 +59,7 @@ class Unsynced(Process):
 
 
 class WholeRoundTrip(Cristian):
-    """Adds the whole round trip, as if the question had taken no time."""
+    """Adds the full round-trip time instead of half."""
 
     def estimate(self, ctx: Context, time: int, round_trip: int) -> Sample:
         right = super().estimate(ctx, time, round_trip)
@@ -67,14 +67,14 @@ class WholeRoundTrip(Cristian):
 
 
 class AnyAnswer(Cristian):
-    """Takes a late answer for one to its last question, and the round trip for shorter than it was."""
+    """Matches a late response to its latest query, which underestimates the round-trip time."""
 
     def answers(self, msg: Time) -> bool:
         return True
 
 
 class ForgetsDrift(Cristian):
-    """Does not say that the error grows."""
+    """Does not increase its error bound as the sample ages."""
 
     def growth(self, age: int) -> int:
         return 0
@@ -84,7 +84,7 @@ class ForgetsDrift(Cristian):
 
 
 class AppliesTwice(Member):
-    """Corrects itself as often as it is told to."""
+    """Applies duplicate corrections again."""
 
     def concerns(self, ctx: Context, msg: Adjust) -> bool:
         return msg.epoch == ctx.epoch and msg.round >= self.round
@@ -106,7 +106,7 @@ class FullTrip(Master):
 
 
 class LateReadings(Master):
-    """Takes a reading of an earlier round for one of this round."""
+    """Counts a reading from an earlier round in the current one."""
 
     def on_Reading(self, ctx: Context, src: str, msg: Reading) -> None:
         self.differences[src] = self.difference(ctx, msg, ctx.now - self.asking[1])
@@ -159,7 +159,7 @@ CAUSAL: Planted = {
         ),
     )
 }
-"""By name: what makes a process with the bug, and what it breaks."""
+"""The node factory and the description of each bug, by name."""
 
 CRISTIAN: Planted = {
     bug.name: (make, bug)
@@ -190,7 +190,7 @@ CRISTIAN: Planted = {
         ),
     )
 }
-"""By name: what makes a node with the bug, and what it breaks."""
+"""The node factory and the description of each bug, by name."""
 
 BERKELEY: Planted = {
     bug.name: (make, bug)
@@ -229,4 +229,4 @@ BERKELEY: Planted = {
         ),
     )
 }
-"""By name: what makes a member, or the master, with the bug, and what it breaks."""
+"""The member or master factory and the description of each bug, by name."""

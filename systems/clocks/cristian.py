@@ -1,8 +1,7 @@
-"""A clock that is set by asking another one (Cristian, "Probabilistic clock synchronization", Distributed Computing
-1989).
+"""Synchronization with a time server (Cristian, "Probabilistic clock synchronization", Distributed Computing 1989).
 
-The answer to a question says what time it was at the server, somewhere between question and answer. Half of the round
-trip is added, and the time is wrong by half of it at most; from then on the error grows with the drift.
+The server reads its clock at some point between request and response. Adding half the round-trip time gives an estimate
+that is off by at most that half. The error then grows with the clock's drift.
 """
 
 from typing import Final, NamedTuple
@@ -14,24 +13,24 @@ PERIOD: Final = 100_000_000
 """How often the server is asked (nanoseconds)."""
 
 DRIFT: Final = 0.01
-"""How much faster or slower than time a clock runs at most."""
+"""The maximum clock drift, as a fraction of the elapsed time."""
 
 
 class Query(Message):
-    """What time is it?"""
+    """Requests the server's time."""
 
     number: int
 
 
 class Time(Message):
-    """It was this time when I was asked (nanoseconds)."""
+    """The server's time when it handled the query (nanoseconds)."""
 
     number: int
     time: int
 
 
 class Sample(NamedTuple):
-    """What time it was, and by how much that may be wrong, when the own clock showed `at` (nanoseconds)."""
+    """The estimated time and its error bound at the local time `at` (all in nanoseconds)."""
 
     time: int
     error: int
@@ -39,7 +38,7 @@ class Sample(NamedTuple):
 
 
 class TimeServer(Node):
-    """Has a clock that is right."""
+    """The reference clock."""
 
     def role(self) -> str:
         return "time server"
@@ -49,13 +48,13 @@ class TimeServer(Node):
 
 
 class Cristian(Node):
-    """Has a clock that drifts, and knows what time it is, more or less. Until it does it answers nobody."""
+    """A node with a drifting clock that estimates the true time. It ignores clients until it has a sample."""
 
     def __init__(self, server: str) -> None:
         self.server = server
         self.count = 0
         self.asked = (0, 0)
-        """The number of the last question, and what the own clock showed then."""
+        """The number and local send time of the latest query."""
         self.sample: Sample | None = None
 
     def start(self, ctx: Context) -> None:
@@ -77,20 +76,20 @@ class Cristian(Node):
                 self.sample = sample
 
     def answers(self, msg: Time) -> bool:
-        """Whether it answers the last question: the time since then bounds the round trip."""
+        """Return whether this responds to the latest query, the only one whose round-trip time is known."""
         return msg.number == self.asked[0]
 
     def estimate(self, ctx: Context, time: int, round_trip: int) -> Sample:
-        """The answer took between nothing and the whole round trip, which the own clock measured."""
+        """Build a sample. The server's timestamp is at most one round trip old, as measured by a drifting clock."""
         return Sample(time + round_trip // 2, int(round_trip / (1 - DRIFT)) - round_trip // 2 + 1, ctx.now)
 
     def reading(self, ctx: Context, sample: Sample) -> tuple[int, int]:
-        """What time it is now by the sample, and by how much that may be wrong."""
+        """Extrapolate the current time and its error bound from a sample."""
         age = ctx.now - sample.at
         return sample.time + age, sample.error + self.growth(age)
 
     def growth(self, age: int) -> int:
-        """By how much the own clock may have gone wrong since a sample."""
+        """Return the maximum error that drift adds in `age` nanoseconds."""
         return int(age * DRIFT / (1 - DRIFT)) + 1
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:

@@ -14,8 +14,14 @@ Id = tuple[int, int]
 
 
 class Past(msgspec.Struct):
-    """Every post with what was delivered where it was broadcast before it was, and its stamps; which of them another
-    process has delivered; and how many posts of each process were looked at."""
+    """The happens-before relation observed so far.
+
+    Attributes:
+        before: For each post, the posts that its origin had delivered before broadcasting it.
+        stamps: Each post's Lamport and vector timestamps.
+        heard: The posts delivered by a process other than their origin.
+        looked_at: The number of deliveries already checked at each process.
+    """
 
     before: dict[Id, frozenset[Id]] = {}
     stamps: dict[Id, tuple[int, Vector]] = {}
@@ -24,11 +30,11 @@ class Past(msgspec.Struct):
 
 
 class HappensBefore:
-    """A post happens before another if and only if its vector is smaller, only if its Lamport stamp is, and then
-    nobody delivers it later.
+    """Timestamps and delivery order agree with happens-before.
 
-    `state` is what happened before what. A post that nobody else has delivered may be gone after a restart, and its
-    number given to another.
+    Post A happens before post B if and only if A's vector is smaller. In that case A also has the smaller Lamport
+    timestamp, and every process delivers A first. A post that only its origin has delivered may be lost in a restart,
+    and its number may then be reused.
     """
 
     name = "happens-before"
@@ -36,22 +42,22 @@ class HappensBefore:
     events: ClassVar[frozenset[type]] = frozenset((str, Ask, Post, Seen))
 
     def observe(self, state: Past, event: object, node: Process, node_id: str) -> Past | Broken:
-        here = node.delivered
-        known = 0 if event == "start" else state.looked_at.get(node_id, 0)
-        if len(here) == known:
+        posts = node.delivered
+        checked = 0 if event == "start" else state.looked_at.get(node_id, 0)
+        if len(posts) == checked:
             return state
-        earlier = {(post.origin, post.number) for post in here[:known]}
-        for post in here[known:]:
-            wrong = delivered(state, post, earlier, post.origin == node.me)
-            if wrong:
-                return Broken(f"{node_id} has delivered {show(post)}: {wrong}")
+        earlier = {(post.origin, post.number) for post in posts[:checked]}
+        for post in posts[checked:]:
+            violation = delivered(state, post, earlier, post.origin == node.me)
+            if violation:
+                return Broken(f"{node_id} has delivered {show(post)}: {violation}")
             earlier.add((post.origin, post.number))
-        state.looked_at[node_id] = len(here)
+        state.looked_at[node_id] = len(posts)
         return state
 
 
 def delivered(past: Past, post: Post, earlier: set[Id], own: bool) -> str:
-    """Note that a process has delivered a post; what is wrong with that, "" if nothing."""
+    """Record a delivery. Describe the violation that it causes, or return ""."""
     key = (post.origin, post.number)
     if key in earlier:
         return "twice"
@@ -72,7 +78,7 @@ def delivered(past: Past, post: Post, earlier: set[Id], own: bool) -> str:
 
 
 def against_stamps(past: Past, post: Post) -> str:
-    """What the stamps of a new post say of it and earlier ones that is not so, "" if nothing."""
+    """Describe how a new post's timestamps contradict happens-before, or return ""."""
     key = (post.origin, post.number)
     before = past.before[key]
     for other, (lamport, vector) in past.stamps.items():
@@ -81,20 +87,19 @@ def against_stamps(past: Past, post: Post) -> str:
         happened = other in before
         smaller = vector != post.vector and not any(map(gt, vector, post.vector))
         if happened != smaller:
-            said = "smaller" if smaller else "not smaller"
-            return f"{_named(other)} {verb(happened)} it, but has a vector that is {said}"
+            comparison = "smaller" if smaller else "not smaller"
+            return f"{_named(other)} {verb(happened)} it, but has a vector that is {comparison}"
         if happened and lamport >= post.lamport:
             return f"{_named(other)} happened before it, but has the Lamport stamp {lamport}"
     return ""
 
 
 def verb(happened: bool) -> str:
-    """How a post stands to a later one."""
     return "happened before" if happened else "did not happen before"
 
 
 def show(post: Post) -> str:
-    """A post in a sentence."""
+    """Format a post for an error message."""
     return f"post {post.number} of origin {post.origin} (Lamport {post.lamport}, vector {post.vector})"
 
 

@@ -1,4 +1,4 @@
-"""Three systems as the bench sees them: nodes, fault models and bugs."""
+"""Declares the three clock systems: their nodes, fault models and bugs."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -16,7 +16,7 @@ from .cristian import DRIFT, Cristian, TimeServer
 from .invariants import MONITORS
 
 SKEWS = (0, 40 * MILLISECOND, -25 * MILLISECOND, 10 * MILLISECOND, -3600 * SECOND)
-"""How wrong the clocks of Berkeley's members are at first: the last one is far off, where the others outvote it."""
+"""The initial clock offsets for Berkeley. The last is an outlier, used only with three or more members."""
 
 
 def names_of(servers: int) -> tuple[str, ...]:
