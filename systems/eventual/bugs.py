@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made in stores of this kind, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in eventually consistent stores, each a small change to the correct nodes."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -25,21 +25,21 @@ class Nodes:
 
 
 class ArrivalOrder(LastWriter):
-    """Takes what comes last for what was written last."""
+    """Lets the last write to arrive win."""
 
     def wins(self, stamp: Stamp, other: Stamp) -> bool:
         return stamp != other
 
 
 class NoTieBreak(LastWriter):
-    """Compares counts only: of two equal ones each server keeps its own."""
+    """Compares only the counts of timestamps, so each server keeps its local value on a tie."""
 
     def wins(self, stamp: Stamp, other: Stamp) -> bool:
         return stamp.count > other.count
 
 
 class NoRepair(LastWriter):
-    """Tells everybody once, keeps no hints, compares nothing."""
+    """Replicates each write once, without hinted handoff or anti-entropy."""
 
     def on_timer_hand_over(self, ctx: Context) -> None:
         pass
@@ -49,7 +49,7 @@ class NoRepair(LastWriter):
 
 
 class OneHint(LastWriter):
-    """Keeps one hint for each server, the newest, and compares nothing."""
+    """Keeps only the newest hint for each server, and runs no anti-entropy."""
 
     def tell(self, ctx: Context, entry: Entry) -> None:
         self.hints = {(server, key): hint for (server, key), hint in self.hints.items() if key == entry.key}
@@ -60,14 +60,14 @@ class OneHint(LastWriter):
 
 
 class HintsAlone(LastWriter):
-    """Compares nothing: hints are enough."""
+    """Relies on hints, and runs no anti-entropy."""
 
     def on_timer_compare(self, ctx: Context) -> None:
         pass
 
 
 class OneWay(LastWriter):
-    """Compares with the next server only, which never does with this one."""
+    """Sends no hints, and repairs only the servers that come after it in the server list."""
 
     def on_timer_hand_over(self, ctx: Context) -> None:
         pass
@@ -95,7 +95,7 @@ class RestartsCounting(LastWriter):
 
 
 class IgnoresDependencies(CausalStore):
-    """Shows a value as soon as it comes."""
+    """Makes a value visible as soon as it arrives."""
 
     def receive(self, ctx: Context, entry: Entry) -> bool:
         self.keep(ctx, entry)
@@ -104,7 +104,7 @@ class IgnoresDependencies(CausalStore):
 
 
 class RepairsOutOfOrder(CausalStore):
-    """Takes what a comparison gives in two parts, and shows the first before the second is there."""
+    """Sends only the newest entry during anti-entropy, which becomes visible without its dependencies."""
 
     def on_Digest(self, ctx: Context, src: str, msg: Digest) -> None:
         known = {seen.key: seen.stamp for seen in msg.seen}
@@ -121,7 +121,7 @@ class NearestDependencies(CausalStore):
 
 
 class NeverAtOnce(CausalStore):
-    """Looks at what each value depends on, even if a whole state comes."""
+    """Checks dependencies entry by entry, instead of applying an anti-entropy batch atomically."""
 
     def on_Newer(self, ctx: Context, src: str, msg: Newer) -> None:
         for entry in msg.entries:
@@ -129,7 +129,7 @@ class NeverAtOnce(CausalStore):
 
 
 class AnswersAnybody(CausalStore):
-    """Answers clients whose past it does not know."""
+    """Responds without waiting for the client's dependencies."""
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:
         known = tuple(seen for seen in msg.context if self.shows((seen,)))
@@ -137,7 +137,7 @@ class AnswersAnybody(CausalStore):
 
 
 class ForgetsReads(Client):
-    """Carries what it has written, not what it has read."""
+    """Tracks its writes as dependencies, but not its reads."""
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         self.writing = op.f == "write"
@@ -158,7 +158,7 @@ class ForgetsReads(Client):
 
 
 class DropsSiblings(SiblingStore):
-    """Keeps what the other one has and nothing else, if that one has heard of more."""
+    """Replaces its state with a peer's if the peer has seen more writes, instead of merging."""
 
     def merge(self, theirs: Mapping[Dot, Data], vector: Mapping[str, int]) -> None:
         if sum(vector.values()) > sum(self.vector.values()):
@@ -167,7 +167,7 @@ class DropsSiblings(SiblingStore):
 
 
 class VectorFirst(SiblingStore):
-    """Takes over what the other one has heard of before it looks at what that one has."""
+    """Merges the peer's version vector before its values, so new values appear to be already seen."""
 
     def merge(self, theirs: Mapping[Dot, Data], vector: Mapping[str, int]) -> None:
         for server, count in vector.items():
@@ -184,7 +184,7 @@ class ReusesDots(SiblingStore):
 
 
 class WritesAtOnce(Transactions):
-    """Sends what it writes at once."""
+    """Sends each write immediately, before the commit."""
 
     def write(self, ctx: Context, key: Scalar, value: Data) -> None:
         super().write(ctx, key, value)
@@ -200,7 +200,7 @@ class FirstWrite(Transactions):
 
 
 class StampEach(ReadCommitted):
-    """Gives each write of a transaction a stamp of its own."""
+    """Gives each write of a transaction a separate timestamp."""
 
     def stamped(
         self, ctx: Context, values: tuple[tuple[Scalar, Data], ...], depends: tuple[Seen, ...]

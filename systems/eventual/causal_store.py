@@ -1,16 +1,16 @@
-"""A causally consistent store that is always available to clients whose past it knows.
+"""A causally consistent store. A server responds immediately if it has the client's dependencies.
 
 Lloyd et al., "Don't settle for eventual: scalable causal consistency for wide-area storage with COPS" (SOSP 2011): a
-write carries what its client depends on, and a server shows it only when it shows all of that (section 4.3). Clients
-carry what they have seen, so that the session guarantees of Terry et al. (PDIS 1994) hold when they go from one server
-to another: one that does not know the client's past yet lets it wait.
+write carries its client's dependencies, and becomes visible on a server only after they do (section 4.3). Clients send
+the versions that they have seen, and a server that lacks them delays its response. The session guarantees of Terry et
+al. (PDIS 1994) therefore hold when a client switches servers.
 
-A newer value stands for the one depended on. It need not depend on the same things, so the nearest dependencies (COPS,
-section 4.1.2) are not enough: a read gives the client all that the value depends on, and a write carries all of it.
+A newer value of a key satisfies a dependency on an older one, but may have different dependencies itself. Nearest
+dependencies (COPS, section 4.1.2) are therefore not enough, so reads and writes carry all transitive dependencies.
 
-A value may depend on one that has been replaced everywhere, by a value that depends on the first. Neither can then be
-shown before the other. So servers that compare what they have take over all that is newer at once, as in Bayou's
-anti-entropy (Petersen et al., SOSP 1997): what one server shows is complete, and so is what both together show.
+Value A may depend on a value that has been overwritten everywhere by B, which depends on A. Neither can then become
+visible first. Anti-entropy therefore applies all newer entries at once, as in Bayou (Petersen et al., SOSP 1997). Each
+server's state is closed under dependencies, so the merged state is too.
 """
 
 from typing import cast
@@ -21,14 +21,14 @@ from .messages import Answer, Ask, Entry, Newer, Replicate, Replicated, Seen
 
 
 class CausalStore(LastWriter):
-    """One of the servers."""
+    """A server that makes a write visible only after its dependencies."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         super().__init__(servers)
         self.waiting: list[Entry] = []
-        """What was heard of, and depends on what was not."""
+        """Received entries whose dependencies are not visible yet."""
         self.asked: list[tuple[str, Ask]] = []
-        """Clients whose past is not known here yet."""
+        """Client requests whose dependencies are not visible yet."""
 
     def start(self, ctx: Context) -> None:
         super().start(ctx)
@@ -48,7 +48,7 @@ class CausalStore(LastWriter):
             ctx.send(src, Answer(msg.number, None if found is None else found.value, self.past(found)))
 
     def past(self, entry: Entry | None) -> tuple[Seen, ...]:
-        """What a client has seen that has read the entry."""
+        """Return the dependencies that a client acquires by reading the entry."""
         return () if entry is None else (*entry.depends, Seen(entry.key, entry.stamp))
 
     def shows(self, context: tuple[Seen, ...]) -> bool:
@@ -60,7 +60,7 @@ class CausalStore(LastWriter):
             ctx.send(src, Replicated(msg.entry.key, msg.entry.stamp))
 
     def receive(self, ctx: Context, entry: Entry) -> bool:
-        """Take over the entry if all that it depends on is visible; False if it has to wait for that."""
+        """Apply the entry if its dependencies are visible. Otherwise buffer it and return False."""
         if not self.shows(entry.depends):
             if entry not in self.waiting:
                 self.waiting.append(entry)
@@ -70,12 +70,12 @@ class CausalStore(LastWriter):
         return True
 
     def go_on(self, ctx: Context) -> None:
-        """Take over what waited for what has become visible, and answer those that did."""
+        """Apply the buffered entries that are now ready, then retry the waiting client requests."""
         while (ready := next((entry for entry in self.waiting if self.shows(entry.depends)), None)) is not None:
             self.waiting.remove(ready)
             self.keep(ctx, ready)
-        asked, self.asked = self.asked, []
-        for client, ask in asked:
+        requests, self.asked = self.asked, []
+        for client, ask in requests:
             self.on_Ask(ctx, client, ask)
 
     def on_Newer(self, ctx: Context, src: str, msg: Newer) -> None:

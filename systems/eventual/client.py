@@ -1,4 +1,4 @@
-"""The client, which repeats a request until it is answered, and sends along the versions that it has seen."""
+"""The client, which retries until it gets a response, and sends the versions that it has seen."""
 
 from typing import Final, cast
 
@@ -9,13 +9,13 @@ from ..replicated import Data, Scalar
 from .messages import NEVER, Answer, Ask, Seen, Stamp
 
 RETRY_INTERVAL: Final = 100_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 
 class Client(ClientNode):
-    """Goes to its own server, or with `roams` to one by chance for each operation.
+    """Uses a fixed server, or with `roams` a random server for each operation.
 
-    A `read` whose input is the name of a server goes to that one.
+    A `read` whose input is a server name goes to that server.
     """
 
     def __init__(self, servers: tuple[str, ...], *, roams: bool = False) -> None:
@@ -33,13 +33,13 @@ class Client(ClientNode):
         self.on_timer_retry(ctx)
 
     def server(self, ctx: Context, op: Invocation) -> str:
-        """Where the operation goes."""
+        """Choose the server for an operation."""
         if op.f == "read" and op.input in self.servers:
             return str(op.input)
         return ctx.random.choice(self.servers) if self.roams else self.servers[int(ctx.id[1:]) % len(self.servers)]
 
     def context(self) -> tuple[Seen, ...]:
-        """What the client depends on."""
+        """Return the client's dependencies."""
         return tuple(Seen(key, stamp) for key, stamp in self.seen.items())
 
     def on_timer_retry(self, ctx: Context) -> None:
@@ -57,7 +57,7 @@ class Client(ClientNode):
         self.op = self.asked = None
 
     def see(self, seen: Seen) -> None:
-        """Remember what the client has seen, if it is newer."""
+        """Record a version of a key, if it is newer than the known one."""
         before = self.seen.get(seen.key, NEVER)
         if (seen.stamp.count, seen.stamp.node) > (before.count, before.node):
             self.seen[seen.key] = seen.stamp

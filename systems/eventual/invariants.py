@@ -13,9 +13,9 @@ from .sibling_store import Dot, Siblings, SiblingStore
 
 
 class NeverOlder:
-    """While a server is up, no key goes back to an older value, deleted ones included.
+    """While a server is up, no key reverts to an older value, even if it was deleted.
 
-    The state holds the stamps of each server's keys. A kill may undo what was not answered.
+    The state holds each server's timestamps by key. A kill may undo unacknowledged writes.
     """
 
     name = "never-older"
@@ -42,7 +42,7 @@ class NeverOlder:
 
 
 class Complete:
-    """What a server shows, it shows with all that it depends on."""
+    """Every visible value's dependencies are visible on the same server."""
 
     name = "complete"
     initial = None
@@ -61,7 +61,7 @@ class Complete:
 
 
 class SiblingsStay:
-    """While a server is up, it keeps every value that it has: nobody replaces any."""
+    """While a server is up, it never drops a value, because the workload never overwrites one."""
 
     name = "siblings-stay"
     initial: Mapping[str, frozenset[Dot]] = {}

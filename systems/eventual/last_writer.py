@@ -1,9 +1,8 @@
-"""A store in which the last writer wins: every server answers at once, and tells the others.
+"""A last-writer-wins store, in which every server responds immediately and replicates asynchronously.
 
-DeCandia et al., "Dynamo: Amazon's highly available key-value store" (SOSP 2007): what a server that cannot be reached
-should have is kept for it as a hint (section 4.6), and servers compare what they have from time to time (anti-entropy,
-section 4.7), since hints are lost with the memory. Of two values the one with the greater stamp wins: counts as in
-Lamport's clocks, the server's name decides between equal ones, so that all servers decide alike.
+DeCandia et al., "Dynamo: Amazon's highly available key-value store" (SOSP 2007): writes for an unreachable server are
+kept as hints (section 4.6). Hints are lost in a restart, so servers also run periodic anti-entropy (section 4.7). The
+value with the greater Lamport timestamp wins, and the server name breaks ties.
 """
 
 from typing import cast
@@ -16,11 +15,11 @@ HINT_INTERVAL = 200_000_000
 """How often a server tries to hand over its hints (nanoseconds)."""
 
 COMPARE_INTERVAL = 300_000_000
-"""How often it compares what it has with another one (nanoseconds)."""
+"""The anti-entropy interval (nanoseconds)."""
 
 
 class LastWriter(Node):
-    """One of the servers. What it acknowledges is on disk."""
+    """A server, which persists each write before acknowledging it."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
@@ -28,23 +27,23 @@ class LastWriter(Node):
         self.count = 0
         """The greatest count of any stamp that this server knows."""
         self.written: dict[str, tuple[int, tuple[Entry, ...]]] = {}
-        """What each client wrote last, against repetitions: a value that is written again would come back."""
+        """Each client's latest write, for deduplication. Executing a retry could resurrect an overwritten value."""
         self.hints: dict[tuple[str, Scalar], Entry] = {}
-        """What others should have, and have not acknowledged."""
+        """The entries that peers have not acknowledged, by (server, key)."""
 
     def start(self, ctx: Context) -> None:
-        for place in ctx.storage.keys("entry/"):
-            self.recover(ctx, cast("Entry", ctx.storage.get(place)))
-        for place in ctx.storage.keys("written/"):
-            number, entries = cast("tuple[int, tuple[Entry, ...]]", ctx.storage.get(place))
-            self.written[place.removeprefix("written/")] = number, entries
+        for storage_key in ctx.storage.keys("entry/"):
+            self.recover(ctx, cast("Entry", ctx.storage.get(storage_key)))
+        for storage_key in ctx.storage.keys("written/"):
+            number, entries = cast("tuple[int, tuple[Entry, ...]]", ctx.storage.get(storage_key))
+            self.written[storage_key.removeprefix("written/")] = number, entries
             for entry in entries:
                 self.recover(ctx, entry)
         ctx.set_timer("hand_over", HINT_INTERVAL)
         ctx.set_timer("compare", COMPARE_INTERVAL)
 
     def recover(self, ctx: Context, entry: Entry) -> None:
-        """Take over an entry from disk. Finish its write if a kill came between, before its only copy is replaced."""
+        """Load an entry. If a kill interrupted its write, complete it before its only copy is overwritten."""
         self.count = max(self.count, entry.stamp.count)
         if self.wins(entry.stamp, self.stamp(entry.key)):
             self.data[entry.key] = entry
@@ -72,15 +71,15 @@ class LastWriter(Node):
         values: tuple[tuple[Scalar, Data], ...],
         depends: tuple[Seen, ...] = (),
     ) -> tuple[Entry, ...]:
-        """Accept values of keys, all with one stamp, unless it was done before, and tell everybody.
+        """Write and replicate values under one timestamp, unless this is a retry. Return the client's latest entries.
 
-        The value None deletes. It stays as a tombstone, or an older value would come back from another server.
+        The value None deletes a key. It stays as a tombstone, or another server would resurrect the older value.
         """
         newest, entries = self.written.get(client, (-1, ()))
         if number > newest:
             entries = self.stamped(ctx, values, depends)
             self.written[client] = number, entries
-            ctx.storage.put(f"written/{client}", (number, entries))  # all of them or none, whenever a kill comes
+            ctx.storage.put(f"written/{client}", (number, entries))  # one record, so that it is atomic
             for entry in entries:
                 self.keep(ctx, entry)
                 self.tell(ctx, entry)
@@ -89,17 +88,17 @@ class LastWriter(Node):
     def stamped(
         self, ctx: Context, values: tuple[tuple[Scalar, Data], ...], depends: tuple[Seen, ...]
     ) -> tuple[Entry, ...]:
-        """The values as entries, all with one stamp: other writers come before or after all of them."""
+        """Create entries with a shared timestamp, so that other writes order before or after all of them."""
         stamp = self.next_stamp(ctx)
         return tuple(Entry(key, value, stamp, depends) for key, value in values)
 
     def next_stamp(self, ctx: Context) -> Stamp:
-        """Greater than all that this server knows."""
+        """Return a timestamp greater than any that this server has seen."""
         self.count += 1
         return Stamp(self.count, ctx.id)
 
     def keep(self, ctx: Context, entry: Entry) -> None:
-        """Take over the entry if it is the newest of its key. What this handler sends waits until it is on disk."""
+        """Apply and sync the entry if it is the newest for its key."""
         self.count = max(self.count, entry.stamp.count)
         if self.wins(entry.stamp, self.stamp(entry.key)):
             self.data[entry.key] = entry
@@ -107,7 +106,7 @@ class LastWriter(Node):
             ctx.storage.sync()
 
     def wins(self, stamp: Stamp, other: Stamp) -> bool:
-        """Whether the first was written later."""
+        """Return whether `stamp` is later than `other`."""
         return (stamp.count, stamp.node) > (other.count, other.node)
 
     def stamp(self, key: Scalar) -> Stamp:
@@ -115,10 +114,10 @@ class LastWriter(Node):
         entry = self.data.get(key)
         return NEVER if entry is None else entry.stamp
 
-    # Servers among themselves
+    # Replication
 
     def tell(self, ctx: Context, entry: Entry) -> None:
-        """Send the entry to all others, and remember it for those that do not acknowledge it."""
+        """Send the entry to every peer, and keep a hint until that peer acknowledges it."""
         for server in self.servers:
             if server != ctx.id:
                 self.hints[server, entry.key] = entry

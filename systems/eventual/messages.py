@@ -5,7 +5,7 @@ from ..replicated import Data, Scalar
 
 
 class Stamp(Message):
-    """When a value was written: a count that is greater than all that its writer knew, then the writer's name."""
+    """A Lamport timestamp, with the writing server's name to break ties."""
 
     count: int
     node: str
@@ -15,14 +15,14 @@ NEVER = Stamp(0, "")
 
 
 class Seen(Message):
-    """A key, and the stamp of the newest value of it that somebody knows."""
+    """A key and the timestamp of its newest known value."""
 
     key: Scalar
     stamp: Stamp
 
 
 class Ask(Message):
-    """Do `f`. `number` grows with every operation of a client. `context` is what the client depends on."""
+    """A client request. `number` increases with each operation, and `context` lists the client's dependencies."""
 
     number: int
     f: str
@@ -32,7 +32,7 @@ class Ask(Message):
 
 
 class Answer(Message):
-    """The operation was carried out, and gave `output`. `seen` is what the client has seen by it."""
+    """The result of a request. `seen` lists the versions that the client now depends on."""
 
     number: int
     output: Data
@@ -40,14 +40,14 @@ class Answer(Message):
 
 
 class Commit(Message):
-    """Write all of this, or none of it."""
+    """A transaction's writes, to be applied atomically."""
 
     number: int
     writes: tuple[tuple[Scalar, Data], ...]
 
 
 class Entry(Message):
-    """A value of a key, with what it depends on. None: the key was deleted."""
+    """A version of a key, with its dependencies. The value None is a tombstone."""
 
     key: Scalar
     value: Data
@@ -56,25 +56,25 @@ class Entry(Message):
 
 
 class Replicate(Message):
-    """This was written."""
+    """Sends a write to a peer."""
 
     entry: Entry
 
 
 class Replicated(Message):
-    """I have it."""
+    """Acknowledges a `Replicate`."""
 
     key: Scalar
     stamp: Stamp
 
 
 class Digest(Message):
-    """What I know; send me what is newer (anti-entropy)."""
+    """An anti-entropy request with the sender's timestamp for each key."""
 
     seen: tuple[Seen, ...]
 
 
 class Newer(Message):
-    """You do not know these."""
+    """The entries that are newer than a `Digest`."""
 
     entries: tuple[Entry, ...]

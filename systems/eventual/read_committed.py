@@ -1,9 +1,8 @@
-"""Read-committed transactions that are always available, on the store in which the last writer wins.
+"""Highly available read-committed transactions on the last-writer-wins store.
 
-Bailis et al., "Highly available transactions: virtues and limitations" (VLDB 2014), section 5.1.1: clients buffer what
-they write until they commit, so that nobody reads what is aborted or replaced later in the same transaction; and all
-that a transaction writes has one stamp, so that any two transactions are ordered alike on all keys. Nothing is asked
-of two servers at once: every client goes on as long as it reaches its own.
+Bailis et al., "Highly available transactions: virtues and limitations" (VLDB 2014), section 5.1.1. Clients buffer
+writes until the commit, which prevents aborted and intermediate reads. A transaction's writes share one timestamp, so
+any two transactions have the same order on all keys. A client makes progress as long as it can reach its server.
 """
 
 from typing import Final, TypeAlias, cast
@@ -17,14 +16,14 @@ from .last_writer import LastWriter
 from .messages import Answer, Ask, Commit
 
 REQUESTS: Final = 1000
-"""More requests than a transaction has."""
+"""The request numbers reserved per transaction. It must exceed the number of requests in any transaction."""
 
 Step: TypeAlias = tuple[str, Scalar, Data]
-"""`read` a key (the third is None, or the server that is to be asked), `write` a value to it, or `abort`."""
+"""(f, key, value), where f is `read`, `write` or `abort`. A read's value is None or the server to read from."""
 
 
 class ReadCommitted(LastWriter):
-    """One of the servers."""
+    """A server that also accepts commits."""
 
     def on_Commit(self, ctx: Context, src: str, msg: Commit) -> None:
         self.write(ctx, src, msg.number, msg.writes)
@@ -32,20 +31,20 @@ class ReadCommitted(LastWriter):
 
 
 class Transactions(ClientNode):
-    """The client: carries out the steps of a `txn` one after another, and answers them with what was read.
+    """The client, which executes the steps of a `txn` in order and returns them with the values read.
 
-    A transaction that aborts fails. One that was read only has nothing to commit.
+    An aborted transaction fails. A read-only transaction sends no commit.
     """
 
     def __init__(self, servers: tuple[str, ...], *, roams: bool = False) -> None:
         self.servers = servers
         self.number = 0
-        """Of the newest request. Servers know repetitions by it, so it grows over restarts too."""
+        """The latest request number. Servers deduplicate by it, so it must increase across restarts too."""
         self.op: Invocation | None = None
         self.rest: tuple[Step, ...] = ()
         self.done: tuple[Step, ...] = ()
         self.buffer: dict[Scalar, Data] = {}
-        """What will be written by the commit."""
+        """The writes to send with the commit."""
         self.request: tuple[str, Ask | Commit] | None = None
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
@@ -54,7 +53,7 @@ class Transactions(ClientNode):
         self.go_on(ctx)
 
     def go_on(self, ctx: Context) -> None:
-        """Carry out steps until a server has to be asked."""
+        """Execute steps until one needs a server."""
         while self.rest:
             f, key, value = self.rest[0]
             if f == "abort":
@@ -78,12 +77,12 @@ class Transactions(ClientNode):
         self.buffer[key] = value
 
     def step(self, value: Data) -> None:
-        """The first of the steps that are left is done, with this value."""
+        """Complete the next step with this value."""
         (f, key, _), self.rest = self.rest[0], self.rest[1:]
         self.done = (*self.done, (f, key, value))
 
     def ask(self, ctx: Context, request: Ask | Commit, server: Data = None) -> None:
-        """Send a request until it is answered, to the client's own server if none is named."""
+        """Send a request with retries, by default to the client's assigned server."""
         self.number += 1
         own = self.servers[int(ctx.id[1:]) % len(self.servers)]
         self.request = (own if server is None else str(server)), request
@@ -106,7 +105,7 @@ class Transactions(ClientNode):
             self.finish(ctx)
 
     def finish(self, ctx: Context, *, aborted: bool = False) -> None:
-        """Answer the operation."""
+        """Complete the operation."""
         assert self.op is not None
         if aborted:
             ctx.complete(self.op, "fail", error="aborted")

@@ -1,9 +1,8 @@
-"""A store that keeps concurrent writes as siblings, which version vectors tell apart.
+"""A store that detects concurrent writes with version vectors, and keeps them as siblings.
 
 DeCandia et al., "Dynamo" (SOSP 2007), section 4.4, with a dot for every value (Preguiça et al., "Dotted version
-vectors", 2010). A server merges what another one tells it: it keeps what both have, and what one of them has and the
-other has never heard of. Here nobody writes on top of what was read, so that every value stays: a set to which clients
-`add`, and which they `read`.
+vectors", 2010). A merge keeps a value if both servers have it, or if one has it and the other has never seen it.
+Clients here never overwrite values, so the store acts as a grow-only set with `add` and `read`.
 """
 
 from collections.abc import Mapping
@@ -14,21 +13,21 @@ from ..replicated import Data
 from .messages import Answer, Ask
 
 COMPARE_INTERVAL = 100_000_000
-"""How often a server tells another one all that it has (nanoseconds)."""
+"""How often a server sends its state to a random peer (nanoseconds)."""
 
 Dot: TypeAlias = tuple[str, int]
-"""The n-th value that a server accepted."""
+"""(server, n): identifies the n-th value that a server accepted."""
 
 
 class Siblings(Message):
-    """All values that I have, by their dots, and how many values of each server I have heard of."""
+    """A server's values as (server, n, value), and its version vector."""
 
     values: tuple[tuple[str, int, Data], ...]
     vector: tuple[tuple[str, int], ...]
 
 
 class SiblingStore(Node):
-    """One of the servers. What it acknowledges is on disk."""
+    """A server, which persists each value before acknowledging it."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
@@ -58,12 +57,12 @@ class SiblingStore(Node):
         ctx.send(src, Answer(msg.number, None))
 
     def keep(self, ctx: Context) -> None:
-        """What this handler sends waits until the state is on disk."""
+        """Persist the state. This handler's messages are held until the sync completes."""
         ctx.storage.put("state", (self.packed(), tuple(self.vector.items())))
         ctx.storage.sync()
 
     def packed(self) -> tuple[tuple[str, int, Data], ...]:
-        """The values as a message has them."""
+        """Return the values as (server, n, value) tuples."""
         return tuple((server, number, value) for (server, number), value in self.values.items())
 
     def on_timer_compare(self, ctx: Context) -> None:
@@ -78,7 +77,7 @@ class SiblingStore(Node):
         self.keep(ctx)
 
     def merge(self, theirs: Mapping[Dot, Data], vector: Mapping[str, int]) -> None:
-        """Keep what both have, and what one has and the other has never heard of."""
+        """Merge a peer's state. Drop a value only if one side has seen its dot but no longer holds it."""
         mine = {dot: value for dot, value in self.values.items() if dot in theirs or dot[1] > vector.get(dot[0], 0)}
         news = {dot: value for dot, value in theirs.items() if dot in mine or dot[1] > self.vector.get(dot[0], 0)}
         self.values = mine | news

@@ -1,4 +1,4 @@
-"""Four systems as the bench sees them: nodes, fault models and bugs."""
+"""Declares the four highly available stores: their nodes, fault models and bugs."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
