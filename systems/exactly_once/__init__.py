@@ -1,4 +1,4 @@
-"""A server that carries out every request exactly once, over a network that loses, repeats and reorders."""
+"""A server that executes every request exactly once, despite lost, duplicated and reordered messages."""
 
 from .system import system
 

@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made in this lab, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in this lab, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ class Nodes:
 
 
 class NoTable(Server):
-    """Carries out every request that arrives."""
+    """Executes every request, including duplicates."""
 
     def newest(self, client: str) -> int:
         return -1
@@ -37,7 +37,7 @@ class NoTable(Server):
 
 
 class RepeatsOnly(Server):
-    """Takes only the newest request for a repetition: an older one that was overtaken is carried out again."""
+    """Treats only the latest request as a duplicate, so it re-executes a delayed older one."""
 
     def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
         if msg.number < self.newest(src):
@@ -57,7 +57,7 @@ class SmallTable(Server):
 
 
 class VolatileTable(Server):
-    """Keeps the table in memory only: after a restart repetitions are new to it."""
+    """Loses its duplicate table in a restart."""
 
     def start(self, ctx: Context) -> None:
         super().start(ctx)
@@ -65,7 +65,7 @@ class VolatileTable(Server):
 
 
 class AnswersUnlogged(Server):
-    """Answers at once, and has the log on disk a little later."""
+    """Responds immediately, and syncs its log later."""
 
     def secure(self, ctx: Context) -> None:
         ctx.set_timer("flush", FLUSH)
@@ -75,7 +75,7 @@ class AnswersUnlogged(Server):
 
 
 class TwoWrites(Server):
-    """Stores the new value and the reply one after the other: a kill may keep the first without the second."""
+    """Stores the value and the reply in separate writes, so a kill may keep only the value."""
 
     def start(self, ctx: Context) -> None:
         for key in ctx.storage.keys("value/"):
@@ -94,7 +94,7 @@ class TwoWrites(Server):
 
 
 class AnyReply(Client):
-    """Takes any reply for the answer to the present request."""
+    """Accepts any reply as the response to its pending request."""
 
     def answers(self, reply: Reply, op: Invocation) -> bool:
         return True

@@ -1,4 +1,4 @@
-"""The client: repeats its request until it is answered."""
+"""The client, which retries until it gets a response."""
 
 from typing import Final
 
@@ -9,11 +9,11 @@ from ..node import ClientNode, Context
 
 SERVER: Final = "s1"
 RETRY_INTERVAL: Final = 50_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 
 class Client(ClientNode):
-    """Has one request open at a time, numbered as the operation is. Repetitions carry the same number."""
+    """Has one pending request at a time. The request and its retries carry the operation's number."""
 
     def __init__(self) -> None:
         self.op: Invocation | None = None

@@ -10,9 +10,9 @@ from .server import Server
 
 
 class InOrder:
-    """While the server is up, the requests of each client that it carries out have growing numbers.
+    """While the server is up, it executes each client's requests in increasing order.
 
-    The state holds the number of the newest one of each client. A kill may lose the last, which was not answered then.
+    The state holds each client's latest request number. A kill may undo an unacknowledged request.
     """
 
     name = "in-order"

@@ -1,9 +1,8 @@
 """The server, which executes each request at most once, and records executed requests on disk.
 
-At-most-once remote procedure calls (Birrell & Nelson, "Implementing remote procedure calls", ACM TOCS 1984): a client
-numbers its requests, and repeats one until it is answered; the server keeps its reply to the newest request of each
-client, and answers repetitions with it. A client that sends its next request has had the answer to the one before, so
-the older reply can go: the table holds one reply for each client, however long it runs.
+It follows Birrell & Nelson, "Implementing remote procedure calls" (ACM TOCS 1984). A client numbers its requests and
+retries until it gets a response. The server stores the reply to each client's latest request, and resends it for
+retries. A new request implicitly acknowledges the previous reply, so the table needs only one reply per client.
 """
 
 from typing import Final, TypeAlias, cast
@@ -12,14 +11,14 @@ from ..key_value import Command, Request, Snapshot, Store, command_of
 from ..node import Context, Node
 
 COMPACTION: Final = 64
-"""After how many logged commands their outcome replaces them on disk."""
+"""The number of logged commands between checkpoints."""
 
 Checkpoint: TypeAlias = tuple[int, Snapshot]
-"""How many commands it stands for, and what they led to."""
+"""The number of commands executed, and the resulting state."""
 
 
 class Server(Node):
-    """One server with a log. A command is logged as a whole before it is answered, so a kill leaves no half of it."""
+    """A server that logs each command as one atomic record before it responds."""
 
     def __init__(self) -> None:
         self.store = Store()
@@ -44,15 +43,15 @@ class Server(Node):
         if msg.number > newest:
             self.execute(ctx, command_of(src, msg))
         elif msg.number < newest:
-            return  # Its client has had the answer, and has gone on.
+            return  # outdated: the client has already sent a newer request
         ctx.send(src, self.store.replies[src])
 
     def newest(self, client: str) -> int:
-        """The number of the client's newest request that was carried out."""
+        """Return the number of the client's latest executed request, or -1."""
         return self.store.newest(client)
 
     def execute(self, ctx: Context, command: Command) -> None:
-        """Carry out the command and have it logged before anything is sent."""
+        """Execute the command, log it, and sync the log."""
         self.store.apply(command)
         ctx.storage.put(log_key(self.logged), command)
         self.logged += 1
@@ -61,16 +60,15 @@ class Server(Node):
         self.secure(ctx)
 
     def secure(self, ctx: Context) -> None:
-        """What this handler sends is to wait until the log is on disk."""
+        """Sync the log. This handler's messages are held until the sync completes."""
         ctx.storage.sync()
 
     def compact(self, ctx: Context) -> None:
-        """Replace the log by the state. A kill may keep any first part of these writes: a state to start from."""
+        """Replace the log with a checkpoint. Any prefix of these writes leaves a recoverable state."""
         ctx.storage.put("checkpoint", (self.logged, self.store.snapshot()))
         for key in ctx.storage.keys("log/"):
             ctx.storage.delete(key)
 
 
 def log_key(number: int) -> str:
-    """Where the command of that number is logged."""
     return f"log/{number:012}"

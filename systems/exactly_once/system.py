@@ -1,4 +1,4 @@
-"""The exactly-once store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the exactly-once store: its nodes, fault model, monitors and bugs."""
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
