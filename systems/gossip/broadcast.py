@@ -1,8 +1,8 @@
-"""Broadcast: every value that one server is told of reaches all (Demers et al., "Epidemic algorithms for replicated
-database maintenance", PODC 1987: rumor mongering with acknowledgements, so that nothing is lost).
+"""Reliable broadcast by rumor mongering with acknowledgments (Demers et al., "Epidemic algorithms for replicated
+database maintenance", PODC 1987).
 
-A server passes a new value on to its neighbours, except to the one that it has it from, and again until they have
-acknowledged it. With `BATCH` it waits a little and passes on several at a time: fewer messages, later.
+A server forwards each new value to all neighbours except its source, and resends it until they acknowledge it. With
+`batch`, it collects values before forwarding them, which saves messages but adds latency.
 """
 
 from typing import cast
@@ -16,19 +16,19 @@ RESEND = 500_000_000
 
 
 class Spread(Message):
-    """These values are new to me, perhaps to you."""
+    """Forwards values to a neighbour."""
 
     values: tuple[Data, ...]
 
 
 class Got(Message):
-    """I have these values."""
+    """Acknowledges the values of a `Spread`."""
 
     values: tuple[Data, ...]
 
 
 class Broadcast(Node):
-    """Keeps every value on disk before it is acknowledged to anybody."""
+    """A server, which persists every value before acknowledging it."""
 
     def __init__(self, neighbours: tuple[str, ...], batch: int = 0) -> None:
         self.neighbours = neighbours
@@ -36,9 +36,9 @@ class Broadcast(Node):
         """How long values are gathered before they are passed on (nanoseconds)."""
         self.gathering = False
         self.values: dict[Data, None] = {}
-        """All that is known, in the order in which it became known."""
+        """All known values, in arrival order."""
         self.unacknowledged: dict[str, dict[Data, int]] = {name: {} for name in neighbours}
-        """What each neighbour has not acknowledged yet, with when it was last sent."""
+        """Each neighbour's unacknowledged values, with the time that they were last sent."""
 
     def start(self, ctx: Context) -> None:
         for key in ctx.storage.keys("value/"):
@@ -58,7 +58,7 @@ class Broadcast(Node):
         ctx.send(src, Answer(msg.number, None))
 
     def known(self) -> tuple[Data, ...]:
-        """What a read answers."""
+        """Return the result of a read."""
         return tuple(self.values)
 
     def on_Spread(self, ctx: Context, src: str, msg: Spread) -> None:
@@ -70,7 +70,7 @@ class Broadcast(Node):
             self.unacknowledged[src].pop(value, None)
 
     def learn(self, ctx: Context, values: tuple[Data, ...], source: str) -> None:
-        """Keep what is new, and pass it on to all but its source."""
+        """Persist the new values, and forward them to all neighbours except `source`."""
         new = [value for value in values if value not in self.values]
         for value in new:
             ctx.storage.put(f"value/{len(self.values):08}", value)
@@ -99,7 +99,7 @@ class Broadcast(Node):
         ctx.set_timer("resend", RESEND // 2)
 
     def flush(self, ctx: Context) -> None:
-        """Pass on what was never sent, or sent too long ago."""
+        """Send the unacknowledged values that are new or due for a resend."""
         for neighbour, pending in self.unacknowledged.items():
             due = tuple(value for value, sent in pending.items() if ctx.now - sent >= RESEND)
             if due:

@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made in the Gossip Glomers, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in the Gossip Glomers, each a small change to the correct nodes."""
 
 from collections.abc import Callable, Mapping
 
@@ -20,14 +20,14 @@ class NoResend(Broadcast):
 
 
 class OneWay(Broadcast):
-    """Passes values of clients on to its neighbours, and nothing that it has from a neighbour."""
+    """Forwards values from clients, but not values from neighbours."""
 
     def receivers(self, source: str) -> tuple[str, ...]:
         return () if source else self.neighbours
 
 
 class AcknowledgesUnsynced(Broadcast):
-    """Has values on disk a while after it has acknowledged them."""
+    """Acknowledges values before syncing them."""
 
     def learn(self, ctx: Context, values: tuple[Data, ...], source: str) -> None:
         new = tuple(value for value in values if value not in self.values)
@@ -44,7 +44,7 @@ class AcknowledgesUnsynced(Broadcast):
 
 
 class AnyAcknowledgement(Broadcast):
-    """Takes an acknowledgement of one neighbour for that of all."""
+    """Counts one neighbour's acknowledgment for all neighbours."""
 
     def on_Got(self, ctx: Context, src: str, msg: Got) -> None:
         for pending in self.unacknowledged.values():
@@ -53,7 +53,7 @@ class AnyAcknowledgement(Broadcast):
 
 
 class Echoes(Broadcast):
-    """Keeps what it is sent as often as it is sent."""
+    """Stores a value again each time that a neighbour sends it."""
 
     def on_Spread(self, ctx: Context, src: str, msg: Spread) -> None:
         known = [value for value in msg.values if value in self.values]
@@ -70,7 +70,7 @@ class Echoes(Broadcast):
 
 
 class MergesBySum(Counter):
-    """Adds the counts that it is told of."""
+    """Adds a peer's higher count to the local one instead of taking the maximum."""
 
     def merge(self, known: dict[str, int], told: Mapping[str, int]) -> None:
         for name, count in told.items():
@@ -86,7 +86,7 @@ class OneTotal(Counter):
 
 
 class CountsRepetitions(Counter):
-    """Does not look whether it has seen an addition before."""
+    """Does not deduplicate additions."""
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:
         self.done.pop(src, None)
@@ -94,7 +94,7 @@ class CountsRepetitions(Counter):
 
 
 class ForgetsItsOwn(Counter):
-    """Takes what it is told of its own counts for true, and counts on from there."""
+    """Overwrites all counts with a peer's, even with older ones."""
 
     def merge(self, known: dict[str, int], told: Mapping[str, int]) -> None:
         known.update(told)
@@ -108,21 +108,21 @@ class NoEpoch(Generator):
 
 
 class ByClock(Generator):
-    """Takes the time in milliseconds for the whole of an id."""
+    """Uses the time in milliseconds as the ID."""
 
     def id(self, ctx: Context) -> str:
         return str(ctx.now // 1_000_000)
 
 
 class ByChance(Generator):
-    """Takes a random number of twelve bits."""
+    """Uses a random 12-bit number as the ID."""
 
     def id(self, ctx: Context) -> str:
         return str(ctx.random.getrandbits(12))
 
 
 class OwnOffsets(Log):
-    """Numbers messages itself, whoever has the key."""
+    """Assigns offsets itself, even for keys that it does not own."""
 
     def owner(self, key: Data) -> str:
         return self.me
@@ -133,7 +133,7 @@ class OwnOffsets(Log):
 
 
 class ReusesOffsets(Log):
-    """Answers before the message is on disk: after a restart its offset is given out again."""
+    """Responds before syncing the message, so its offset may be reused after a restart."""
 
     def send(self, ctx: Context, client: str, ask: Ask) -> int:
         number, offset = self.sent.get(client, (-1, -1))
@@ -152,7 +152,7 @@ class ReusesOffsets(Log):
 
 
 class CommitsBack(Log):
-    """Stores every commit, also one that is not as far as another."""
+    """Stores every committed offset, even one that is lower than the current one."""
 
     def commit(self, ctx: Context, key: Data, offset: int) -> None:
         self.commits[key] = offset

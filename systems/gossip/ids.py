@@ -1,11 +1,11 @@
-"""Unique ids without asking anybody: the server's name, its restarts, and a count."""
+"""Unique IDs without coordination, made of the server's name, its restart count and a counter."""
 
 from ..node import Context, Node
 from ..own_server import Answer, Ask
 
 
 class Generator(Node):
-    """Keeps nothing on disk: the world counts the restarts."""
+    """Needs no disk, because `ctx.epoch` provides the restart count."""
 
     def __init__(self) -> None:
         self.count = 0
@@ -18,5 +18,5 @@ class Generator(Node):
         ctx.send(src, Answer(msg.number, self.id(ctx)))
 
     def id(self, ctx: Context) -> str:
-        """An id that nobody else gives out, and this server never again."""
+        """Return the globally unique ID for the current counter value."""
         return f"{ctx.id}.{ctx.epoch}.{self.count}"

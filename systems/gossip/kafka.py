@@ -1,8 +1,10 @@
-"""A log like Kafka's: `send` appends to the log of a key and answers the offset, `poll` reads from an offset on,
-`commit` stores how far somebody got, `committed` answers that.
+"""A Kafka-style log (Gossip Glomers, part 5).
 
-Each key has one server that numbers its messages; the others ask it. It is the log of the Gossip Glomers, part 5, with
-the keys divided among the servers in place of a linearizable store.
+`send` appends to a key's log and returns the offset, and `poll` reads from an offset. `commit` stores a consumer
+offset, and `committed` returns it.
+
+Instead of using a linearizable store, the servers partition the keys. Each key's owner assigns its offsets, and the
+other servers forward requests to it.
 """
 
 from typing import cast
@@ -14,31 +16,31 @@ from ..replicated import Data
 
 
 class Forward(Message):
-    """A request of a client, for the server that has the key."""
+    """A client request, forwarded to the key's owner."""
 
     client: str
     ask: Ask
 
 
 class Log(Node):
-    """Has the logs of some keys, and knows who has the others. What is answered is on disk."""
+    """A server that owns the logs of some keys. It persists each change before responding."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
         self.logs: dict[Data, list[Data]] = {}
         self.commits: dict[Data, int] = {}
         self.sent: dict[str, tuple[int, int]] = {}
-        """The newest send of each client and the offset that it got, against repetitions."""
+        """The request number and offset of each client's latest send, for deduplication."""
 
     def start(self, ctx: Context) -> None:
-        for place in ctx.storage.keys("log/"):
-            key, value, client, number = cast("tuple[Data, Data, str, int]", ctx.storage.get(place))
+        for storage_key in ctx.storage.keys("log/"):
+            key, value, client, number = cast("tuple[Data, Data, str, int]", ctx.storage.get(storage_key))
             log = self.logs.setdefault(key, [])
             log.append(value)
             if client not in self.sent or self.sent[client][0] < number:
                 self.sent[client] = number, len(log) - 1
-        for place in ctx.storage.keys("commit/"):
-            key, offset = cast("tuple[Data, int]", ctx.storage.get(place))
+        for storage_key in ctx.storage.keys("commit/"):
+            key, offset = cast("tuple[Data, int]", ctx.storage.get(storage_key))
             self.commits[key] = offset
 
     def role(self) -> str:
@@ -59,7 +61,7 @@ class Log(Node):
         self.answer(ctx, msg.client, msg.ask)
 
     def answer(self, ctx: Context, client: str, ask: Ask) -> None:
-        """Do what the client asks for, and answer it."""
+        """Execute the request and respond to the client."""
         match ask.f:
             case "send":
                 output: Data = self.send(ctx, client, ask)
@@ -76,7 +78,7 @@ class Log(Node):
         ctx.send(client, Answer(ask.number, output))
 
     def send(self, ctx: Context, client: str, ask: Ask) -> int:
-        """Append the message, unless it was before; its offset."""
+        """Append the message unless the request is a retry, and return its offset."""
         number, offset = self.sent.get(client, (-1, -1))
         if ask.number <= number:
             return offset

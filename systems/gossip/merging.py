@@ -1,7 +1,7 @@
-"""A counter that merges. Every server counts for itself, and keeps the highest known counts of the others.
+"""A PN-counter (Shapiro et al., "Conflict-free replicated data types", SSS 2011).
 
-Shapiro et al., "Conflict-free replicated data types" (SSS 2011): a PN-counter, two grow-only vectors whose sums are
-subtracted. Merging takes the greater of two counts, so it may be done again, late and in any order.
+Two grow-only vectors hold each server's increments and decrements, and the value is the difference of their sums. A
+merge takes the maximum per server, so merges may be repeated, delayed or reordered.
 """
 
 from collections.abc import Mapping
@@ -11,7 +11,7 @@ from ..node import Context, Message, Node
 from ..own_server import Answer, Ask
 
 GOSSIP_INTERVAL = 100_000_000
-"""How often a server tells another one, taken by chance, all that it knows (nanoseconds)."""
+"""How often a server sends its counts to a random peer (nanoseconds)."""
 
 
 class Counts(Message):
@@ -22,14 +22,14 @@ class Counts(Message):
 
 
 class Counter(Node):
-    """Answers at once, from what it knows; `add` is on disk first."""
+    """A server that responds from local state, and persists each `add` first."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
         self.up: dict[str, int] = {}
         self.down: dict[str, int] = {}
         self.done: dict[str, int] = {}
-        """The number of the newest addition of each client, against repetitions."""
+        """The number of each client's latest addition, for deduplication."""
 
     def start(self, ctx: Context) -> None:
         up, down, done = cast("tuple[tuple[tuple[str, int], ...], ...]", ctx.storage.get("state", ((), (), ())))
@@ -56,7 +56,7 @@ class Counter(Node):
         counts[me] = counts.get(me, 0) + abs(amount)
 
     def keep(self, ctx: Context) -> None:
-        """What this handler sends waits until the counts are on disk."""
+        """Persist the counts. This handler's messages are held until the sync completes."""
         ctx.storage.put("state", (tuple(self.up.items()), tuple(self.down.items()), tuple(self.done.items())))
         ctx.storage.sync()
 

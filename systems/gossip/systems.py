@@ -1,4 +1,4 @@
-"""Four systems as the bench sees them: nodes, fault models and bugs."""
+"""Declares the four gossip systems: their nodes, fault models and bugs."""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -20,7 +20,7 @@ TREE_CHILDREN = 2
 
 Planted = Mapping[str, tuple[Callable[..., Node], Bug]]
 Maker = Callable[[str], Callable[[], Node]]
-"""Gives the constructor of the server of a name."""
+"""Returns a server's constructor, given its name."""
 
 FAULTS = FaultModel(
     groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, drift=0.2)},
