@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with locks, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes with locks, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ class Nodes:
 
 
 class NoFence(Resource):
-    """Believes everybody."""
+    """Ignores fencing tokens."""
 
     def admits(self, token: int) -> bool:
         return True
@@ -52,7 +52,7 @@ class TakesMaybeForYes(Client):
 
 
 class NeverExpires(Client):
-    """Waits for a lock until it is given back, though its holder may be gone."""
+    """Waits for the lock to be released, even after its lease has expired."""
 
     def free(self, ctx: Context, claim: Data) -> bool:
         return claim is None

@@ -1,8 +1,8 @@
-"""The client: takes the lock, counts the resource up by one, gives the lock back.
+"""The client, which acquires the lock, increments the resource, and releases the lock.
 
-The lock is a key of a versioned store: a claim (who holds it, until when by the holder's clock), or None. Whoever finds
-it free, or the claim run out, puts a claim of his own on the version that he found; the version that it gets is his
-token. A client that does not know whether its put took effect looks again.
+The lock is a key in a versioned store. Its value is None or a *claim*, which names the holder and the lease's expiry on
+the holder's clock. A client that finds the lock free or expired writes a claim with a conditional put, and uses the new
+version as its fencing token. If the put's outcome is unknown, the client reads the lock again.
 """
 
 from typing import Final
@@ -20,19 +20,20 @@ LOCK: Final = "lock"
 """The key of the lock."""
 
 LEASE: Final = 400_000_000
-"""How long a claim lasts (nanoseconds). It is longer than a turn takes while nothing fails."""
+"""The lease duration (nanoseconds). It is longer than an operation takes without faults."""
 
 RETRY_INTERVAL: Final = 50_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 PATIENCE: Final = 10_000_000, 40_000_000
-"""Between which lengths of time a client that found the lock taken waits before it looks again (nanoseconds)."""
+"""The range of the random delay before a client checks a held lock again (nanoseconds)."""
 
 
 class Client(ClientNode):
-    """Does one operation at a time: `increment` under the lock, which answers the new count.
+    """Performs `increment` under the lock, and returns the new count.
 
-    A turn is five requests, one at a time: look at the lock, claim it, read, write, release.
+    An operation takes five sequential requests: read the lock, claim it, read the count, write it, and release the
+    lock.
     """
 
     def __init__(self) -> None:
@@ -40,7 +41,7 @@ class Client(ClientNode):
         self.number = 0
         """The number of the newest request."""
         self.open: tuple[str, Message] | None = None
-        """The request that waits for an answer, with where it goes."""
+        """The destination and message of the pending request."""
         self.claim: Data = None
         self.token = 0
         self.count = 0
@@ -58,7 +59,7 @@ class Client(ClientNode):
         if not self.answered(ctx, msg.number):
             return
         if msg.value is not None and msg.value == self.claim:
-            self.enter(ctx, msg.version)  # the put that was left open took effect
+            self.enter(ctx, msg.version)  # the put with an unknown outcome took effect
         elif self.free(ctx, msg.value):
             self.claim = (ctx.id, ctx.epoch, msg.number, ctx.now + LEASE)
             self.ask(ctx, LOCKS, Put(self.next(ctx), LOCK, self.claim, msg.version))
@@ -66,7 +67,7 @@ class Client(ClientNode):
             ctx.set_timer("look", ctx.random.randrange(*PATIENCE))
 
     def free(self, ctx: Context, claim: Data) -> bool:
-        """Whether the lock may be taken: it was given back, or its lease has run out."""
+        """Return whether the lock is released or its lease has expired."""
         if claim is None:
             return True
         assert isinstance(claim, tuple)
@@ -98,15 +99,15 @@ class Client(ClientNode):
         put = request[1]
         assert isinstance(put, Put)
         if put.value is None:
-            self.finish(ctx)  # somebody has taken it over, or a copy of this release came first
+            self.finish(ctx)  # another client holds the lock, or a duplicate of this release came first
         else:
             self.refused(ctx, put)
 
     def refused(self, ctx: Context, put: Put) -> None:
-        """The claim found another version: look who holds the lock now, it may be this client."""
+        """Reread the lock after a version mismatch, because an earlier copy of the claim may have succeeded."""
         self.look(ctx)
 
-    # The section that the lock guards
+    # The critical section
 
     def enter(self, ctx: Context, token: int) -> None:
         self.token = token
@@ -138,12 +139,12 @@ class Client(ClientNode):
     # Requests
 
     def next(self, ctx: Context) -> int:
-        """The number of the next request, which no request of an earlier life had."""
+        """Return the next request number, which is unique across restarts."""
         self.number = max(self.number, ctx.epoch << 32) + 1
         return self.number
 
     def ask(self, ctx: Context, server: str, request: Message) -> None:
-        """Send the request, and again until it is answered."""
+        """Send the request, and retry until a response arrives."""
         self.open = server, request
         self.on_timer_retry(ctx)
 
@@ -153,7 +154,7 @@ class Client(ClientNode):
             ctx.set_timer("retry", RETRY_INTERVAL)
 
     def answered(self, ctx: Context, number: int) -> bool:
-        """Whether that is the number of the open request, which is answered with that."""
+        """If `number` matches the pending request, stop retrying it and return True."""
         if self.open is None or self.number != number:
             return False
         self.open = None
@@ -161,7 +162,7 @@ class Client(ClientNode):
         return True
 
     def finish(self, ctx: Context) -> None:
-        """The turn is over."""
+        """Complete the operation with the new count."""
         if self.op is not None:
             ctx.complete(self.op, "ok", self.count)
             self.op = None

@@ -9,7 +9,7 @@ from .resource import Resource
 
 
 class CountsUp:
-    """While the resource is up its count grows by one, or stays. A kill may undo what was not answered."""
+    """A write increments the count by one or leaves it unchanged. A kill may undo an unacknowledged write."""
 
     name = "counts-up"
     initial = 0

@@ -4,21 +4,21 @@ from ..node import Message
 
 
 class Read(Message):
-    """What is the count? From now on nobody with an older token is listened to."""
+    """Reads the count, and fences off all lower tokens."""
 
     number: int
     token: int
 
 
 class Count(Message):
-    """The count that was found."""
+    """The response to a `Read`."""
 
     number: int
     count: int
 
 
 class Write(Message):
-    """The count is to be `count`."""
+    """Sets the count."""
 
     number: int
     token: int
@@ -32,6 +32,6 @@ class Written(Message):
 
 
 class Stale(Message):
-    """The token is older than another one that was seen: the lock has gone to somebody else."""
+    """Rejects a request, because the resource has seen a higher token."""
 
     number: int

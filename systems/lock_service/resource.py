@@ -1,9 +1,9 @@
-"""The resource: a count that holders of the lock read and write, and that believes nobody without a token.
+"""The guarded resource: a counter that checks fencing tokens.
 
-A lock whose holder may fail has to be given away after a while, and then a holder that was only slow, or whose messages
-were, comes back. No lock service can prevent that; the resource can, if each holder has a greater token than the one
-before and the resource refuses those that are not the greatest it has seen (Burrows, "The Chubby lock service", OSDI
-2006, section 2.4, sequencers; Kleppmann, "How to do distributed locking", 2016, fencing tokens).
+A lease must expire because its holder may fail, but a slow holder or a delayed message can then arrive late. A lock
+service cannot prevent that. The resource can, if tokens increase with each holder and it rejects any token below the
+highest that it has seen (Burrows, "The Chubby lock service", OSDI 2006, section 2.4, sequencers; Kleppmann, "How to do
+distributed locking", 2016, fencing tokens).
 """
 
 from typing import cast
@@ -43,7 +43,7 @@ class Resource(Node):
         ctx.send(src, Written(msg.number))
 
     def admits(self, token: int) -> bool:
-        """Whether nobody with a greater token was seen."""
+        """Return whether the token is at least the highest one seen."""
         return token >= self.newest
 
     def note(self, token: int) -> None:
@@ -51,6 +51,6 @@ class Resource(Node):
         self.newest = max(self.newest, token)
 
     def keep(self, ctx: Context) -> None:
-        """What this handler sends waits until count and token are on disk."""
+        """Persist the count and token. This handler's messages are held until the sync completes."""
         ctx.storage.put("state", (self.count, self.newest))
         ctx.storage.sync()

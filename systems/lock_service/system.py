@@ -1,4 +1,4 @@
-"""The lock service and its resource as the bench sees them: nodes, fault model, monitors and bugs."""
+"""Declares the lock service and its resource: their nodes, fault model, monitors and bugs."""
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
