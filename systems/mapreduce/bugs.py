@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made in this lab, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in this lab, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ class CountsTwice(Worker):
 
 
 class BusyForEver(Coordinator):
-    """Takes a worker that was given a task for busy until it hears of it."""
+    """Treats a worker as busy until it reports on its task, with no timeout."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -34,9 +34,9 @@ class BusyForEver(Coordinator):
 
     def give_task(self, ctx: Context, worker: str) -> None:
         if worker not in self.busy:
-            given = sum(len(work.given) for work in self.jobs.values())
+            assigned = sum(len(work.given) for work in self.jobs.values())
             super().give_task(ctx, worker)
-            if sum(len(work.given) for work in self.jobs.values()) > given:
+            if sum(len(work.given) for work in self.jobs.values()) > assigned:
                 self.busy.add(worker)
 
     def on_MapDone(self, ctx: Context, src: str, msg: MapDone) -> None:
@@ -62,7 +62,7 @@ class HalfOutputs(Worker):
 
 
 class AddsOutputs(Coordinator):
-    """Adds what is published to what there is; a task is finished when something was."""
+    """Appends every published output, and treats a task as finished after its first output."""
 
     def accept(self, work: Work, done: ReduceDone) -> None:
         work.outputs[done.task] = work.outputs.get(done.task, ()) + done.pairs
@@ -78,14 +78,14 @@ class EmptyForLost(Worker):
 
 
 class ReducesEarly(Coordinator):
-    """Begins to reduce when all map tasks were given out."""
+    """Starts the reduce phase once all map tasks are assigned, rather than finished."""
 
     def mapped(self, work: Work) -> bool:
         return len(work.given) >= len(work.submit.documents) and bool(work.sources)
 
 
 class AnyPiece(Worker):
-    """Takes a piece for the one that it waits for if the map task has the right number, whatever the job."""
+    """Accepts a piece by its map task number, without checking its job or bucket."""
 
     def wanted(self, task: ReduceTask, piece: Piece) -> bool:
         return piece.map_task < len(task.sources) and piece.map_task not in self.pieces

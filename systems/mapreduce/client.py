@@ -12,7 +12,7 @@ RETRY_INTERVAL: Final = 100_000_000
 
 
 class Client(ClientNode):
-    """An operation is the kind of a job; its input are the documents, its output the sorted pairs of the result."""
+    """Submits jobs. An operation's `f` is the job kind, its input the documents, and its output the sorted pairs."""
 
     def __init__(self) -> None:
         self.op: Invocation | None = None

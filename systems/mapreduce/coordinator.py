@@ -1,8 +1,8 @@
-"""The coordinator (the paper's master): gives out tasks, again if need be, and puts the results together.
+"""The coordinator (the paper's master), which assigns and reassigns tasks, and combines their results.
 
-Dean & Ghemawat 2004, section 3. Map tasks come first, then reduce tasks. The output of a map task stays where it was
-made, and is made anew if it is not there any more (3.3); that of a reduce task counts once, as a whole, whoever of
-those that were given it is first. Towards the end of a job, tasks that are in progress are given out again (3.6).
+Dean & Ghemawat 2004, section 3. Map tasks run first, then reduce tasks. Map output stays on its worker, and is
+recomputed if it is lost (3.3). For each reduce task, only the first complete output counts. Overdue tasks are assigned
+again, like the paper's backup tasks (3.6).
 """
 
 from ..node import Context, Node
@@ -24,7 +24,7 @@ BUCKETS = 3
 """How many reduce tasks a job has."""
 
 PATIENCE = 150_000_000
-"""How long a task that was given out may take before it is given to somebody else (nanoseconds)."""
+"""How long a task may run before it is reassigned (nanoseconds)."""
 
 
 class Work:
@@ -37,12 +37,12 @@ class Work:
         self.outputs: dict[int, Pairs] = {}
         """The outputs of finished reduce tasks."""
         self.given: dict[tuple[str, int], int] = {}
-        """When each task in progress was last given out, by ("map" or "reduce", number)."""
+        """When each task was last assigned, by ("map" or "reduce", number)."""
         self.attempts = 0
 
 
 class Coordinator(Node):
-    """One node that must not lose its memory, as in the paper: if it does, clients submit their jobs anew."""
+    """A single node with volatile state, as in the paper. If it loses that state, clients resubmit their jobs."""
 
     def __init__(self) -> None:
         self.jobs: dict[Job, Work] = {}
@@ -82,7 +82,7 @@ class Coordinator(Node):
                 return
 
     def next_task(self, ctx: Context, job: Job, work: Work) -> MapTask | ReduceTask | None:
-        """A task of the job that nobody has, or somebody has had for too long."""
+        """Assign and return one of the job's unassigned or overdue tasks, if there is one."""
         submit = work.submit
         if not self.mapped(work):
             for number, document in enumerate(submit.documents):
@@ -101,15 +101,15 @@ class Coordinator(Node):
         return len(work.sources) == len(work.submit.documents)
 
     def give(self, ctx: Context, work: Work, phase: str, number: int) -> bool:
-        """Note that the task is given out now, if it is time to."""
-        given = work.given.get((phase, number))
-        if given is not None and not self.overdue(ctx, given):
+        """Record an assignment and return True, unless the task is already assigned and not overdue."""
+        assigned_at = work.given.get((phase, number))
+        if assigned_at is not None and not self.overdue(ctx, assigned_at):
             return False
         work.given[phase, number] = ctx.now
         return True
 
     def overdue(self, ctx: Context, given: int) -> bool:
-        """Whether a task that was given out then should have been finished by now."""
+        """Return whether a task that was assigned at the time `given` has timed out."""
         return ctx.now - given > PATIENCE
 
     def on_MapDone(self, ctx: Context, src: str, msg: MapDone) -> None:
@@ -132,11 +132,11 @@ class Coordinator(Node):
             self.finish(ctx, msg.job, work)
 
     def accept(self, work: Work, done: ReduceDone) -> None:
-        """The first output of a task counts."""
+        """Store a reduce task's output, unless it already has one."""
         work.outputs.setdefault(done.task, done.pairs)
 
     def finish(self, ctx: Context, job: Job, work: Work) -> None:
-        """All is done: put the outputs together."""
+        """Combine the outputs, and send the result to the client."""
         pairs = tuple(sorted(pair for output in work.outputs.values() for pair in output))
         self.results[job.client] = result = Result(job.number, pairs)
         del self.jobs[job]

@@ -11,9 +11,9 @@ from .messages import Job, ReduceDone, Submit
 
 
 class RightOutputs:
-    """The output that counts of each reduce task is that part of the job's result that a sequential run would have.
+    """Each accepted reduce output equals its part of the result of a sequential run.
 
-    The state holds the results of the jobs in progress.
+    The state holds the expected results of the jobs in progress.
     """
 
     name = "right-outputs"
@@ -41,11 +41,11 @@ class RightOutputs:
         return state
 
 
-def _difference(output: Mapping[str, str], right: Mapping[str, str]) -> str:
-    """What is wrong with an output that is not the right one."""
-    if output.keys() - right.keys():
+def _difference(output: Mapping[str, str], expected: Mapping[str, str]) -> str:
+    """Describe how an incorrect output differs from the expected one."""
+    if output.keys() - expected.keys():
         return "has words of another job or task"
-    if right.keys() - output.keys():
+    if expected.keys() - output.keys():
         return "lacks words"
     return "has the right words with wrong results"
 

@@ -1,4 +1,4 @@
-"""The jobs: for each its map and its reduce function, and how they are run one after the other on one machine.
+"""The map and reduce functions of each job kind, and a sequential reference implementation.
 
 Dean & Ghemawat, "MapReduce: simplified data processing on large clusters" (OSDI 2004), sections 2.1 and 2.3.
 """
@@ -15,9 +15,9 @@ from .messages import Document, Pairs
 
 @dataclass(frozen=True)
 class Kind:
-    """`map` emits key and value pairs for a document, `reduce` makes one value of all values of a key.
+    """`map` emits key-value pairs for a document, and `reduce` combines all values of a key.
 
-    `reduce` is given the values in sorted order, so that its answer does not depend on who came first.
+    `reduce` receives sorted values, so that its result does not depend on their arrival order.
     """
 
     map: Callable[[Document], Iterable[tuple[str, str]]]
@@ -39,16 +39,16 @@ KINDS: Final[Mapping[str, Kind]] = {
         reduce=lambda _, names: " ".join(names),
     ),
 }
-"""How often each word occurs, and in which documents."""
+"""Word count and inverted index."""
 
 
 def bucket(key: str, buckets: int) -> int:
-    """Which reduce task has the key."""
+    """Return the number of the reduce task that handles the key."""
     return crc32(key.encode()) % buckets
 
 
 def reduced(kind: str, pairs: Iterable[tuple[str, str]]) -> Pairs:
-    """The value of each key, sorted by key."""
+    """Group the pairs by key and reduce each group. The result is sorted by key."""
     values: dict[str, list[str]] = {}
     for key, value in pairs:
         values.setdefault(key, []).append(value)
@@ -56,7 +56,7 @@ def reduced(kind: str, pairs: Iterable[tuple[str, str]]) -> Pairs:
 
 
 def sequential(kind: str, documents: Iterable[Document]) -> Pairs:
-    """The result of the job, one step after the other. It is an oracle, so it does not use the workers' `reduced`."""
+    """Compute a job's result sequentially. This is an oracle, so it does not use the workers' `reduced`."""
     pairs = sorted(pair for document in documents for pair in KINDS[kind].map(document))
     groups = groupby(pairs, key=lambda pair: pair[0])
     return tuple((key, KINDS[kind].reduce(key, [value for _, value in group])) for key, group in groups)

@@ -15,14 +15,14 @@ Pairs: TypeAlias = tuple[tuple[str, str], ...]
 
 
 class Job(Message):
-    """The name of a job: whose it is, and the number of the client's request."""
+    """A job ID: the client and its request number."""
 
     client: str
     number: int
 
 
 class Submit(Message):
-    """Do `kind` (jobs.py) on the documents. `number` grows with every operation of a client."""
+    """Submits a job of this `kind` (see jobs.py). `number` increases with each of a client's operations."""
 
     number: int
     kind: str
@@ -40,7 +40,7 @@ class Result(Message):
 
 
 class Idle(Message):
-    """A worker asks for a task. `epoch` is the number of its restarts: what it kept before is gone."""
+    """A worker's request for a task. `epoch` is its restart count; a restart loses its map outputs."""
 
     epoch: int
 
@@ -56,7 +56,7 @@ class MapTask(Message):
 
 
 class MapDone(Message):
-    """The output of the task is kept here."""
+    """Reports that the sender holds the map task's output."""
 
     job: Job
     task: int
@@ -64,7 +64,7 @@ class MapDone(Message):
 
 
 class Source(Message):
-    """Where the output of a map task is kept: a worker, in one of its lives."""
+    """The location of a map output: a worker and its restart count."""
 
     worker: str
     epoch: int
@@ -93,18 +93,18 @@ class ReduceDone(Message):
 
 
 class Missing(Message):
-    """The output of a map task is not where it was said to be."""
+    """Reports that a map output could not be fetched from its source."""
 
     job: Job
     task: int
     source: Source
 
 
-# Workers among themselves
+# Between workers
 
 
 class Fetch(Message):
-    """Give me a bucket of what you keep of a map task."""
+    """Requests one bucket of a map task's output."""
 
     job: Job
     map_task: int

@@ -1,4 +1,4 @@
-"""MapReduce as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares MapReduce: its nodes, fault model, monitors and bugs."""
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND

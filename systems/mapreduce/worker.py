@@ -21,13 +21,13 @@ IDLE_INTERVAL = 10_000_000
 """How often a worker without a task asks for one (nanoseconds)."""
 
 FETCH_INTERVAL = 30_000_000
-"""How long it waits for what it fetches before it asks again (nanoseconds)."""
+"""How long a worker waits for a map output before it retries (nanoseconds)."""
 
 FETCHES = 5
-"""How often a worker asks for an output before it reports that as missing."""
+"""The number of fetch attempts before a map output is reported missing."""
 
 TASK_TIME = 1_000_000, 10_000_000
-"""Between which lengths of time a task takes (nanoseconds)."""
+"""The range of a task's random duration (nanoseconds)."""
 
 
 class Worker(Node):
@@ -38,9 +38,9 @@ class Worker(Node):
         self.kept: dict[tuple[Job, int], tuple[Pairs, ...]] = {}
         """The outputs of map tasks, by bucket."""
         self.pieces: dict[int, Pairs] = {}
-        """What was fetched for the present reduce task, by map task."""
+        """The pieces fetched for the current reduce task, by map task."""
         self.fetches = 0
-        """How often the present reduce task has asked for what is missing."""
+        """The number of fetch attempts for the current reduce task."""
 
     def start(self, ctx: Context) -> None:
         self.on_timer_idle(ctx)
@@ -74,7 +74,7 @@ class Worker(Node):
         self.on_timer_idle(ctx)
 
     def forget_older(self, job: Job) -> None:
-        """A client that has submitted a job has no use for the one before."""
+        """Delete the map outputs of the same client's earlier jobs."""
         old = [key for key in self.kept if key[0].client == job.client and key[0].number < job.number]
         for key in old:
             del self.kept[key]
@@ -125,15 +125,15 @@ class Worker(Node):
         return (piece.job, piece.bucket) == (task.job, task.task) and task.sources[piece.map_task] == piece.source
 
     def take(self, map_task: int, pairs: Pairs) -> None:
-        """Keep a piece; a copy of it changes nothing."""
+        """Store a piece. Duplicates have no effect."""
         self.pieces[map_task] = pairs
 
     def gathered(self) -> list[tuple[str, str]]:
-        """All that was fetched."""
+        """Return the pairs of all fetched pieces."""
         return [pair for pairs in self.pieces.values() for pair in pairs]
 
     def give_up(self, ctx: Context, task: ReduceTask, map_task: int) -> None:
-        """The output of a map task cannot be had: say so, and look for another task."""
+        """Report a map output as missing, and abandon the reduce task."""
         ctx.send(COORDINATOR, Missing(task.job, map_task, task.sources[map_task]))
         self.task = None
         ctx.cancel_timer("fetch")
