@@ -15,7 +15,7 @@ RETRY_INTERVAL: Final = 50 * MILLISECOND
 
 
 class Client(ClientNode):
-    """Runs one `txn` at a time, and repeats each request until it is answered."""
+    """Runs one `txn` at a time, and retries each request until it gets a response."""
 
     def __init__(self, isolation: str = "serializable") -> None:
         self.isolation = isolation
@@ -107,7 +107,7 @@ class Client(ClientNode):
             self.finish(ctx, self.op, committed=msg.committed)
 
     def finish(self, ctx: Context, op: Invocation, *, committed: bool) -> None:
-        """Answer the operation."""
+        """Complete the operation."""
         if committed:
             ctx.complete(op, "ok", tuple(self.done))
         else:

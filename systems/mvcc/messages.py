@@ -31,7 +31,7 @@ class Found(Message):
 
 
 class Scan(Message):
-    """Read the keys from `low` until before `high`, like `Read`."""
+    """Read the keys in the range [low, high), like `Read`."""
 
     transaction: int
     step: int
@@ -59,7 +59,7 @@ class Commit(Message):
 
 
 class Decided(Message):
-    """The answer to a commit."""
+    """The response to a `Commit`."""
 
     transaction: int
     committed: bool

@@ -50,7 +50,7 @@ class Server(Node):
         return any(self.versions[key][-1][0] > commit.snapshot for key in commit.guarded if key in self.versions)
 
     def persist(self, ctx: Context, commit: Commit) -> None:
-        """Add a commit to the log. The answer waits for the disk."""
+        """Append a commit to the log. The response is held until the sync completes."""
         ctx.storage.put(f"log/{self.commits}", commit)
         ctx.storage.sync()
 
