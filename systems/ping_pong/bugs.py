@@ -8,14 +8,14 @@ from .nodes import Client, Ping, Pong, Server
 
 
 class AnyPong(Client):
-    """Takes any pong for the answer to the present ping."""
+    """Accepts any pong as the response to its pending ping."""
 
     def answers(self, pong: Pong, op: Invocation) -> bool:
         return True
 
 
 class PreviousPing(Server):
-    """Answers with the number of the ping before."""
+    """Responds with the previous ping's number."""
 
     def __init__(self) -> None:
         self.previous = 0

@@ -5,32 +5,32 @@ from splitbrain.histories.event import Invocation
 from ..node import ClientNode, Context, Message, Node
 
 RETRY = 20_000_000
-"""How long a client waits for an answer before it asks again, nanoseconds."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 
 class Ping(Message, frozen=True):
-    """A request: send this number back. `request` tells it apart from all others of the same client."""
+    """A request to echo `number`. `request` identifies it among the client's requests."""
 
     request: int
     number: int
 
 
 class Pong(Message, frozen=True):
-    """The answer to the ping of the same request."""
+    """The response to the ping with the same `request`."""
 
     request: int
     number: int
 
 
 class Server(Node):
-    """Answers every ping. It has no state, so it may be killed at any time."""
+    """Responds to every ping. It has no state, so it may be killed at any time."""
 
     def on_Ping(self, ctx: Context, src: str, msg: Ping) -> None:
         ctx.send(src, Pong(request=msg.request, number=msg.number))
 
 
 class Client(ClientNode):
-    """Asks one server, and after a while another, until somebody answers."""
+    """Retries with random servers until one responds."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers
@@ -51,11 +51,11 @@ class Client(ClientNode):
             self.op = None
 
     def ask(self, ctx: Context, op: Invocation) -> None:
-        """Send the operation to a server and wait for a while."""
+        """Send the operation to a random server, and set the retry timer."""
         assert isinstance(op.input, int)
         ctx.send(ctx.random.choice(self.servers), Ping(request=op.operation, number=op.input))
         ctx.set_timer("retry", RETRY)
 
     def answers(self, pong: Pong, op: Invocation) -> bool:
-        """Whether the pong answers this operation, not one that was asked before."""
+        """Return whether the pong belongs to this operation, rather than to an earlier one."""
         return pong.request == op.operation

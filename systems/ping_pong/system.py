@@ -1,4 +1,4 @@
-"""Ping-pong as the bench sees it: which nodes there are, and which faults they promise to survive."""
+"""Declares ping-pong: its nodes, fault model and bugs."""
 
 from ..system import Deployment, FaultModel, System, Tolerance
 from .bugs import ANY_PONG, PREVIOUS_PING, AnyPong, PreviousPing
