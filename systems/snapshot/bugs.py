@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with snapshots, each one small change to the correct node."""
+"""Planted bugs: common mistakes with snapshots, each a small change to the correct node."""
 
 from collections.abc import Callable
 
@@ -34,14 +34,14 @@ class LateMarkers(TokenNode):
 
 
 class NothingOnItsWay(TokenNode):
-    """Does not record what comes before the markers."""
+    """Does not record in-flight tokens."""
 
     def in_transit(self, recording: Recording, channel: str) -> bool:
         return False
 
 
 class RecordsOn(TokenNode):
-    """Records what comes on every channel until the last marker has come."""
+    """Keeps recording every channel until the last marker arrives."""
 
     def in_transit(self, recording: Recording, channel: str) -> bool:
         return bool(recording.open)
@@ -57,13 +57,13 @@ class LateState(TokenNode):
 
 
 class OneSnapshot(TokenNode):
-    """Takes the marker of another snapshot for one of the first that is going on."""
+    """Shares the recorded channel state between concurrent snapshots."""
 
     def on_Marker(self, ctx: Context, src: str, msg: Marker) -> None:
-        going_on: list[Snapshot] = list(self.recordings)
-        if going_on and msg.snapshot not in self.recordings:
+        in_progress: list[Snapshot] = list(self.recordings)
+        if in_progress and msg.snapshot not in self.recordings:
             self.record(ctx, msg.snapshot, msg.collector)
-            self.recordings[msg.snapshot].channels = self.recordings[going_on[0]].channels
+            self.recordings[msg.snapshot].channels = self.recordings[in_progress[0]].channels
         super().on_Marker(ctx, src, msg)
 
 

@@ -8,7 +8,7 @@ from .messages import Begin, Part, Picture
 
 
 class Client(ClientNode):
-    """`snapshot` answers the parts of all nodes: name, tokens, sent, received, and what was on its way."""
+    """`snapshot` returns each node's name, tokens, sent and received counts, and in-flight tokens."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers

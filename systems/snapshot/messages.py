@@ -4,20 +4,20 @@ from ..node import Message
 
 
 class Tokens(Message):
-    """These are yours now."""
+    """Transfers tokens to the receiver."""
 
     amount: int
 
 
 class Snapshot(Message):
-    """The name of a snapshot: whose it is, and the number of the client's request."""
+    """A snapshot ID: the client and its request number."""
 
     client: str
     number: int
 
 
 class Marker(Message):
-    """All that I sent before this was before the snapshot. Its parts go to `collector`."""
+    """Separates a channel's messages from before and after the snapshot. Nodes send their parts to `collector`."""
 
     snapshot: Snapshot
     collector: str
@@ -30,8 +30,7 @@ class Begin(Message):
 
 
 class Part(Message):
-    """What one node has to say: its tokens, how many messages it had sent and received on each of its channels, and
-    the tokens that were on their way to it."""
+    """One node's part of a snapshot: its tokens, its message counts per channel, and the tokens in flight to it."""
 
     snapshot: Snapshot
     node: str
@@ -42,7 +41,7 @@ class Part(Message):
 
 
 class Picture(Message):
-    """The snapshot is complete."""
+    """A complete snapshot, with the parts of all nodes."""
 
     number: int
     parts: tuple[Part, ...]

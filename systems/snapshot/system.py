@@ -1,4 +1,4 @@
-"""Snapshots as the bench sees them: nodes, fault model and bugs."""
+"""Declares the snapshot system: its nodes, fault model and bugs."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -18,9 +18,9 @@ def ring(servers: int) -> dict[str, tuple[str, ...]]:
     names = [f"s{number}" for number in range(1, servers + 1)]
     return {
         name: tuple(
-            dict.fromkeys(names[(place + step) % servers] for step in (1, 2) if (place + step) % servers != place)
+            dict.fromkeys(names[(index + step) % servers] for step in (1, 2) if (index + step) % servers != index)
         )
-        for place, name in enumerate(names)
+        for index, name in enumerate(names)
     }
 
 

@@ -1,9 +1,9 @@
-"""A node that passes tokens on, and takes part in snapshots.
+"""A node that passes tokens around and takes part in snapshots.
 
 Chandy & Lamport, "Distributed snapshots: determining global states of distributed systems" (ACM TOCS 1985), section 3.
-Channels keep the order of messages. A node that hears of a snapshot for the first time records its state and sends a
-marker on each of its channels before anything else (marker-sending rule). What it receives on a channel from then on,
-until the marker on that channel comes, was on its way (marker-receiving rule).
+Channels are FIFO. When a node first learns of a snapshot, it records its state and sends a marker on each outgoing
+channel before any other message (marker-sending rule). It then records the messages on each incoming channel as in
+flight, until that channel's marker arrives (marker-receiving rule).
 """
 
 from collections.abc import Mapping
@@ -12,10 +12,10 @@ from ..node import Context, Node
 from .messages import Begin, Marker, Part, Picture, Snapshot, Tokens
 
 FIRST_TOKENS = 10
-"""What every node has at first."""
+"""Each node's initial number of tokens."""
 
 PASS_INTERVAL = 2_000_000, 10_000_000
-"""Between which lengths of time a node waits before it passes tokens on (nanoseconds)."""
+"""The range of the random delay between token transfers (nanoseconds)."""
 
 
 class Recording:
@@ -25,13 +25,13 @@ class Recording:
         self.collector = collector
         self.part = part
         self.channels: dict[str, list[int]] = {name: [] for name in channels}
-        """What has come on each channel since the state was recorded, as long as the marker has not."""
+        """The amounts received on each channel after the state was recorded and before the channel's marker."""
         self.open = set(channels)
         """Channels whose marker has not come."""
 
 
 class TokenNode(Node):
-    """Has channels from some nodes and to some; passes tokens on at random times. It is never killed."""
+    """Sends tokens on its outgoing channels at random times. It is never killed."""
 
     def __init__(self, name: str, outgoing: Mapping[str, tuple[str, ...]]) -> None:
         self.name = name
@@ -55,7 +55,7 @@ class TokenNode(Node):
     # The computation
 
     def wait(self, ctx: Context) -> None:
-        """Pass tokens on after a while."""
+        """Schedule the next token transfer."""
         ctx.set_timer("pass", ctx.random.randrange(*PASS_INTERVAL))
 
     def on_timer_pass(self, ctx: Context) -> None:
@@ -75,7 +75,7 @@ class TokenNode(Node):
                 recording.channels[src].append(msg.amount)
 
     def in_transit(self, recording: Recording, channel: str) -> bool:
-        """Whether what comes on the channel now was sent before the snapshot."""
+        """Return whether a message that arrives on the channel now was sent before the snapshot."""
         return channel in recording.open
 
     # Snapshots
@@ -105,12 +105,11 @@ class TokenNode(Node):
         self.finish_if_complete(ctx, snapshot)
 
     def send_markers(self, ctx: Context, marker: Marker) -> None:
-        """On every channel."""
         for receiver in self.outgoing:
             ctx.send(receiver, marker)
 
     def finish_if_complete(self, ctx: Context, snapshot: Snapshot) -> None:
-        """Once all markers have come, hand the part in."""
+        """Send this node's part to the collector once all markers have arrived."""
         recording = self.recordings[snapshot]
         if recording.open:
             return
@@ -121,7 +120,7 @@ class TokenNode(Node):
             ctx.send(recording.collector, part)
 
     def part(self, recording: Recording) -> Part:
-        """The recorded state, with what was on its way."""
+        """Return the recorded state together with the in-flight tokens."""
         channels = tuple((name, tuple(amounts)) for name, amounts in recording.channels.items())
         part = recording.part
         return Part(part.snapshot, part.node, part.tokens, part.sent, part.received, channels)
