@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with transactions on shards, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes with transactions on shards, each a small change to the correct nodes."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -17,7 +17,7 @@ from .store import TransactionStore
 
 
 class ReadsPrepared(TransactionStore):
-    """Executes multi-gets whose keys are all here past the locks."""
+    """Ignores locks for single-group multi-gets."""
 
     def begin(self, client: str, number: int, f: str, argument: Argument) -> bool:
         locks = self.locks
@@ -29,7 +29,7 @@ class ReadsPrepared(TransactionStore):
 
 
 class IgnoresLocks(TransactionStore):
-    """Executes whatever has all its keys here past the locks."""
+    """Ignores locks for all single-group transactions."""
 
     def free(self, keys: Iterable[str]) -> bool:
         return all(shard_of(key) in self.shards for key in keys)
@@ -47,7 +47,7 @@ class LocksTwice(TransactionStore):
 
 
 class ReleasesWithVote(TransactionStore):
-    """Keeps its promise to commit, and not the locks that make it worth something."""
+    """Releases its locks as soon as it is prepared."""
 
     def prepare(self, name: Name, coordinator: tuple[str, ...], keys: tuple[str, ...]) -> bool:
         prepared = super().prepare(name, coordinator, keys)
@@ -56,22 +56,22 @@ class ReleasesWithVote(TransactionStore):
 
 
 class AnnouncesEarly(TransactionServer):
-    """Tells the participants to commit, and then has its group agree on the decision."""
+    """Tells the participants to commit before the decision is in its group's log."""
 
     def count(self, ctx: Context, name: Name) -> None:
         poll = self.polls[name]
         if len(poll.values) == len(poll.voting.parts):
             voting = poll.voting
-            found = {**self.store.values(voting.keys), **{k: v for pairs in poll.values.values() for k, v in pairs}}
-            _, writes = effect(voting.f, voting.argument, found)
+            values = {**self.store.values(voting.keys), **{k: v for pairs in poll.values.values() for k, v in pairs}}
+            _, writes = effect(voting.f, voting.argument, values)
             for part in voting.parts:
-                its = tuple((key, writes[key]) for key in part.keys if key in writes)
-                self.tell(ctx, part.servers, Decision(name, self.peers, its))
+                part_writes = tuple((key, writes[key]) for key in part.keys if key in writes)
+                self.tell(ctx, part.servers, Decision(name, self.peers, part_writes))
         super().count(ctx, name)
 
 
 class ForgetsDecisions(TransactionStore):
-    """Leaves out of its snapshots what it has decided."""
+    """Loses its commit decisions when it restores a snapshot."""
 
     def restore(self, snapshot: Any) -> None:
         super().restore(snapshot)
@@ -79,7 +79,7 @@ class ForgetsDecisions(TransactionStore):
 
 
 class ForgetsPromises(TransactionStore):
-    """Leaves out of its snapshots what it is prepared for."""
+    """Loses its prepared transactions when it restores a snapshot."""
 
     def restore(self, snapshot: Any) -> None:
         super().restore(snapshot)
@@ -89,7 +89,7 @@ class ForgetsPromises(TransactionStore):
 
 
 class PresumesFromMemory(TransactionServer):
-    """Answers that what it does not know was aborted, without asking the log; so does one that does not lead."""
+    """Reports an unknown transaction as aborted without going through the log, even as a follower."""
 
     def on_Vote(self, ctx: Context, src: str, msg: Vote) -> None:
         if msg.name not in self.store.decided and msg.name not in self.store.voting:
@@ -99,7 +99,7 @@ class PresumesFromMemory(TransactionServer):
 
 
 class SilenceIsConsent(TransactionServer):
-    """Commits when the time for votes is over, with what it knows."""
+    """Commits after the vote timeout, with empty values for the missing votes."""
 
     def give_up(self, ctx: Context, name: Name) -> None:
         poll = self.polls[name]
@@ -109,7 +109,7 @@ class SilenceIsConsent(TransactionServer):
 
 
 class OverridesNo(TransactionServer):
-    """Takes a vote against for one in favour."""
+    """Counts a no vote as yes."""
 
     def refused(self, ctx: Context, name: Name, group: str) -> None:
         poll = self.polls.get(name)
@@ -120,14 +120,14 @@ class OverridesNo(TransactionServer):
 
 
 class LateCopies(TransactionStore):
-    """Prepares for a copy that comes when the transaction is over."""
+    """Prepares again when a duplicate `Prepare` arrives after the transaction has ended."""
 
     def is_late(self, name: Name) -> bool:
         return False
 
 
 class DecidesAlone(TransactionServer):
-    """Aborts what it is prepared for when it would have to ask for the third time what was decided."""
+    """Aborts a prepared transaction unilaterally instead of asking for the decision a third time."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -149,7 +149,7 @@ class LastDecisionWins(TransactionStore):
 
 
 class RepeatsTransactions(TransactionStore):
-    """Keeps no reply to what was decided by votes: a repeated request is a new transaction."""
+    """Stores no reply for cross-group transactions, so a retry runs as a new transaction."""
 
     def decide(self, name: Name, values: Pairs | None) -> bool:
         voting = self.voting.get(name)
@@ -164,7 +164,7 @@ class RepeatsTransactions(TransactionStore):
 
 
 class MovesLocked(TransactionStore):
-    """Gives shards away whatever is locked in them."""
+    """Hands off shards that contain locked keys."""
 
     def may_change_to(self, new: Configuration) -> bool:
         return ShardStore.may_change_to(self, new)
@@ -185,7 +185,7 @@ class MovesLocked(TransactionStore):
 
 
 class KeepsLocks(TransactionStore):
-    """Does not release the locks of what is aborted."""
+    """Does not release the locks of aborted transactions."""
 
     def end(self, name: Name, writes: Pairs | None) -> bool:
         if writes is None:
@@ -324,4 +324,4 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
         ),
     )
 }
-"""By name: what makes the servers with the bug, and what it breaks."""
+"""The server factory and the description of each bug, by name."""

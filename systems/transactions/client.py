@@ -1,4 +1,4 @@
-"""The client: it asks the group that owns the first key of a transaction, and asks again when there was a conflict."""
+"""The client, which sends a transaction to the owner of its smallest key, and retries after a conflict."""
 
 from typing import cast
 
@@ -12,7 +12,7 @@ from .operations import FUNCTIONS, Argument, home_of
 
 
 class TransactionClient(ShardClient):
-    """Asks until it is answered. Operations: `txn` on integers, those of operations.py, and of `ShardClient`."""
+    """Extends `ShardClient` with `txn` on integers, and with the `FUNCTIONS` of operations.py."""
 
     def request_for(self, op: Invocation) -> Message:
         if op.f in FUNCTIONS:
@@ -25,8 +25,8 @@ class TransactionClient(ShardClient):
 
     def finish(self, ctx: Context, number: int, output: object) -> None:
         if self.op is not None and self.op.f == "txn" and self.is_open(number):
-            answered = zip(_steps(self.op), cast("tuple[Scalar, ...]", output), strict=True)
-            output = tuple((f, key, _decoded(found) if f == "r" else value) for (f, key, value), found in answered)
+            results = zip(_steps(self.op), cast("tuple[Scalar, ...]", output), strict=True)
+            output = tuple((f, key, _decoded(stored) if f == "r" else value) for (f, key, value), stored in results)
         super().finish(ctx, number, output)
 
     def servers(self) -> tuple[str, ...]:
@@ -35,7 +35,7 @@ class TransactionClient(ShardClient):
         return super().servers()
 
     def on_Conflict(self, ctx: Context, src: str, msg: Conflict) -> None:
-        """Ask again after a random time, so that two who are in each other's way do not meet for ever."""
+        """Retry after a random backoff, so that conflicting clients do not livelock."""
         if self.is_open(msg.number):
             ctx.set_timer("moved", ctx.random.randint(*BACKOFF))
 

@@ -1,6 +1,6 @@
-"""Invariants of transactions that hold at every moment of a run, even if no client could notice a violation.
+"""Transaction invariants that hold at every moment of a run, even if no client could notice a violation.
 
-As for shards, a group is judged by its server that has executed most: others may be anywhere on the way there.
+As in the sharded store, a group is represented by the server that has executed the most, because others may lag.
 """
 
 from typing import Final
@@ -17,7 +17,7 @@ from .server import TransactionServer
 
 
 class Ends(msgspec.Struct):
-    """How transactions ended, and what each server was last seen to have ended."""
+    """Each transaction's outcome with the first server that had it, and each server's last observed outcome."""
 
     outcomes: dict[Name, tuple[bool, str]] = {}
     seen: dict[str, tuple[Name, bool]] = {}
@@ -45,7 +45,7 @@ class OneDecision:
 
 
 class Promises(msgspec.Struct):
-    """How far each group is, what it is prepared for, and all that was decided to commit."""
+    """Each group's last executed slot and prepared transactions, and all transactions with a commit decision."""
 
     slots: dict[str, int] = {}
     prepared: dict[str, frozenset[Name]] = {}
@@ -53,7 +53,7 @@ class Promises(msgspec.Struct):
 
 
 class AllPrepared:
-    """When a transaction is decided to be committed, all participants are prepared for it."""
+    """A coordinator decides to commit only if all participants are prepared."""
 
     name = "all-prepared"
     initial = Promises()
@@ -80,9 +80,9 @@ class AllPrepared:
 
 
 class Locked:
-    """A transaction that is voted on or prepared has the locks of its keys, nobody else has, and they are served here.
+    """Every open transaction holds the locks on its keys, no other locks exist, and locked keys are served here.
 
-    There is nothing to remember: that is so at every server by itself.
+    This holds on each server individually, so the monitor needs no state.
     """
 
     name = "locked"
@@ -119,5 +119,5 @@ MONITORS: Final[tuple[Monitor, ...]] = (*OF_SHARDS, OneDecision(), AllPrepared()
 
 
 def shown(name: Name) -> str:
-    """A transaction in short: "g1.7"."""
+    """Format a transaction ID, as in "g1.7"."""
     return f"{name[0]}.{name[1]}"

@@ -1,4 +1,4 @@
-"""The messages and intervals of transactions. All other messages are those of the sharded store."""
+"""The messages and intervals that transactions add to the sharded store."""
 
 from typing import TypeAlias
 
@@ -11,17 +11,17 @@ VOTE_TIMEOUT = 150 * MILLISECOND
 """How long a coordinator waits for all votes before it aborts (nanoseconds)."""
 
 BACKOFF = (2 * MILLISECOND, 40 * MILLISECOND)
-"""How long a client waits after a conflict, at least and at most (nanoseconds)."""
+"""The range of a client's random backoff after a conflict (nanoseconds)."""
 
 Name: TypeAlias = tuple[str, int]
-"""A transaction among several groups: its coordinator, and how many that has begun. Every attempt has its own."""
+"""The ID of a cross-group transaction: its coordinator group and a sequence number. Each attempt has a new ID."""
 
 
-# Clients and coordinators. The answers are Reply, NotLeader and NotServed, and
+# Clients and coordinators, which also respond with Reply, NotLeader and NotServed
 
 
 class Begin(Message):
-    """Carry out the transaction, at most once. `number` grows with every operation of a client."""
+    """A request to execute a transaction at most once. `number` increases with each of a client's operations."""
 
     number: int
     f: str
@@ -29,7 +29,7 @@ class Begin(Message):
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """All keys that it touches, the first of them that of its coordinator."""
+        """The transaction's keys, sorted. The owner of the first is the coordinator."""
         return keys_of(self.argument)
 
 
@@ -39,11 +39,11 @@ class Conflict(Message):
     number: int
 
 
-# Coordinators and participants. Each is a group: what is sent goes to all its servers, of which one leads
+# Coordinators and participants. Both are groups, so messages go to all of a group's servers to reach its leader.
 
 
 class Prepare(Message):
-    """Lock these keys for the transaction, and tell what they hold. `coordinator` are those to vote to."""
+    """Asks a participant to lock the keys and report their values. `coordinator` lists the servers to vote to."""
 
     name: Name
     coordinator: tuple[str, ...]
@@ -51,9 +51,9 @@ class Prepare(Message):
 
 
 class Vote(Message):
-    """My group is prepared: it will do what is decided, and these are the values. None: it is not.
+    """A participant's vote: yes with the values of its keys, or no if `values` is None.
 
-    A vote that is repeated asks for the decision.
+    A repeated vote also requests the decision.
     """
 
     name: Name
@@ -62,7 +62,7 @@ class Vote(Message):
 
 
 class Decision(Message):
-    """Commit, and write this. None: abort. `coordinator` are those to acknowledge it to."""
+    """Commit with these writes, or abort if `writes` is None. `coordinator` lists the servers to acknowledge to."""
 
     name: Name
     coordinator: tuple[str, ...]
@@ -70,7 +70,7 @@ class Decision(Message):
 
 
 class Acknowledge(Message):
-    """My group has carried out the decision to commit."""
+    """Confirms that a participant has applied a commit."""
 
     name: Name
     group: str

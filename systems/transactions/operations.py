@@ -1,12 +1,12 @@
 """The effects of transactions, as pure functions of the values that they read.
 
-Which keys it touches is known before it begins (UW dslabs, lab 4, part 3: read and write sets).
+A transaction's keys are known in advance (UW dslabs, lab 4, part 3: read and write sets).
 
-* `multi_get` (keys): answers their values.
-* `multi_put` ((key, value), …): sets them.
-* `swap` (key, key): exchanges their values, and answers what the keys hold now.
-* `read_write`, `read_append` (keys to read and (key, value) to write, in any order): answers the value of the key after
-  each step. A list is stored as a text, with a space before each element.
+- `multi_get` (keys): returns their values.
+- `multi_put` ((key, value), …): sets them.
+- `swap` (key, key): exchanges their values, and returns the new values.
+- `read_write`, `read_append` (keys to read and (key, value) to write, in any order): returns the key's value after each
+  step. A list is stored as a string, with a space before each element.
 """
 
 from collections.abc import Mapping
@@ -29,7 +29,7 @@ MISSING = ""
 
 
 def keys_of(argument: Argument) -> tuple[str, ...]:
-    """The keys that a transaction touches, in order. The group that owns the first coordinates it."""
+    """Return a transaction's distinct keys, sorted. The owner of the first is the coordinator."""
     return tuple(sorted({part if isinstance(part, str) else part[0] for part in argument}))
 
 
@@ -39,7 +39,7 @@ def home_of(argument: Argument) -> int:
 
 
 def effect(f: str, argument: Argument, values: Mapping[str, Scalar]) -> tuple[Output, dict[str, Scalar]]:
-    """The output of a transaction, and what it writes, given the values of all its keys."""
+    """Return a transaction's output and writes, given the values of all its keys."""
     if f == "multi_put":
         return None, {part[0]: part[1] for part in argument if not isinstance(part, str)}
     if f in ("read_write", "read_append"):
@@ -52,10 +52,10 @@ def effect(f: str, argument: Argument, values: Mapping[str, Scalar]) -> tuple[Ou
 
 
 def _steps(argument: Argument, values: Mapping[str, Scalar], *, appends: bool) -> tuple[Output, dict[str, Scalar]]:
-    found, writes = [], dict[str, Scalar]()
+    outputs, writes = [], dict[str, Scalar]()
     for part in argument:
         key = part if isinstance(part, str) else part[0]
         if not isinstance(part, str):
             writes[key] = f"{writes.get(key, values[key])} {part[1]}" if appends else part[1]
-        found.append(writes.get(key, values[key]))
-    return tuple(found), writes
+        outputs.append(writes.get(key, values[key]))
+    return tuple(outputs), writes

@@ -1,6 +1,6 @@
-"""A server of a group: it coordinates transactions, takes part in those of others, and does all that the shards need.
+"""A sharded-store server that also acts as coordinator and participant in two-phase commit.
 
-What is decided is decided in the log. What a leader remembers beside it, the votes, can be asked for again.
+All decisions go through the group's log. Only the votes are volatile, and a new leader requests them again.
 """
 
 from collections import deque
@@ -20,13 +20,13 @@ from .store import BEGIN, DECIDE, END, FINISH, PREPARE, TransactionStore, Voting
 
 
 class Poll:
-    """A leader's memory of a transaction that is voted on. Plain data."""
+    """The votes that the leader has collected for one transaction."""
 
     def __init__(self, voting: Voting, begun: int) -> None:
         self.voting = voting
         self.begun = begun
         self.values: dict[str, Pairs] = {}
-        """What the groups have found that are prepared."""
+        """The values reported by each group that voted yes."""
 
 
 class TransactionServer(GroupServer):
@@ -46,12 +46,12 @@ class TransactionServer(GroupServer):
         self.peers = tuple(peers)
         self.polls: dict[Name, Poll] = {}
         self.asking: dict[Name, str] = {}
-        """Who wants to know the decision on a transaction that is not known here."""
+        """For each unknown transaction, the server that is waiting for its decision."""
         self.ended: deque[tuple[Name, bool]] = deque(maxlen=16)
-        """What ended here lately, and whether it was committed. For those who watch."""
+        """Recently ended transactions and whether they committed, for the monitors."""
 
     def tell(self, ctx: Context, servers: Iterable[str], message: Message) -> None:
-        """Send to all servers of a group: one of them leads."""
+        """Send a message to all servers of a group, because their leader is unknown."""
         for server in servers:
             ctx.send(server, message)
 
@@ -84,7 +84,7 @@ class TransactionServer(GroupServer):
             self.propose(ctx, (BEGIN, (src, msg.number, msg.f, msg.argument)))
 
     def began(self, ctx: Context, client: str, number: int, argument: Argument, possible: bool) -> None:
-        """Answer a transaction that is done or cannot be; have the others vote on one that is under way."""
+        """Respond to the client if the transaction was executed or rejected. Otherwise request the votes."""
         home = home_of(argument)
         if not possible:
             ctx.send(client, Conflict(number) if home in self.store.shards else NotServed(number))
@@ -92,21 +92,24 @@ class TransactionServer(GroupServer):
             self.open_polls(ctx)
 
     def open_polls(self, ctx: Context) -> None:
-        """Have the others vote on what they were not asked about by this leader."""
+        """Start a poll for each undecided transaction that does not have one on this leader."""
         for name, voting in self.store.voting.items():
             if name not in self.polls:
                 self.polls[name] = Poll(voting, ctx.now)
                 self.ask(ctx, name)
 
     def ask(self, ctx: Context, name: Name) -> None:
-        """Ask all that have not voted yet."""
+        """Send `Prepare` to the participants that have not voted."""
         poll = self.polls[name]
         for part in poll.voting.parts:
             if part.group not in poll.values:
                 self.tell(ctx, part.servers, Prepare(name, self.peers, part.keys))
 
     def on_Vote(self, ctx: Context, src: str, msg: Vote) -> None:
-        """Count a vote. What is decided, or not known, is answered; but from the log, which may be ahead of us."""
+        """Count a vote, or resend the commit decision.
+
+        The abort of an unknown transaction goes through the log, because the local state may lag behind it.
+        """
         if not self.leads(ctx):
             return
         poll = self.polls.get(msg.name)
@@ -123,18 +126,18 @@ class TransactionServer(GroupServer):
             self.count(ctx, msg.name)
 
     def refused(self, ctx: Context, name: Name, group: str) -> None:
-        """Somebody has voted against it."""
+        """Propose an abort after a no vote."""
         self.propose(ctx, (DECIDE, (name, None)))
 
     def count(self, ctx: Context, name: Name) -> None:
-        """Commit if all are prepared."""
+        """Propose a commit if all participants have voted yes."""
         poll = self.polls[name]
         if len(poll.values) == len(poll.voting.parts):
             values = tuple(sorted(pair for pairs in poll.values.values() for pair in pairs))
             self.propose(ctx, (DECIDE, (name, values)))
 
     def decided(self, ctx: Context, name: Name, *, committed: bool, first: bool) -> None:
-        """A decision was made, or one that nobody remembers was asked for."""
+        """Announce the outcome after a `decide` command. `first` is False if the transaction was not open."""
         if first:
             self.ended.append((name, committed))
         poll, asking = self.polls.pop(name, None), self.asking.pop(name, None)
@@ -155,7 +158,7 @@ class TransactionServer(GroupServer):
                 self.tell(ctx, part.servers, Decision(name, self.peers, None))
 
     def announce(self, ctx: Context, name: Name) -> None:
-        """Tell all who are not known to have done it that a transaction is committed."""
+        """Send the commit decision to the participants that have not acknowledged it."""
         for due in self.store.decided[name]:
             self.tell(ctx, due.servers, Decision(name, self.peers, due.writes))
 
@@ -176,7 +179,7 @@ class TransactionServer(GroupServer):
     def on_Decision(self, ctx: Context, src: str, msg: Decision) -> None:
         self.propose(ctx, (END, (msg.name, msg.coordinator, msg.writes)))
 
-    # What is repeated
+    # Retransmission
 
     def on_timer_tick(self, ctx: Context) -> None:
         super().on_timer_tick(ctx)
@@ -187,7 +190,7 @@ class TransactionServer(GroupServer):
             self.asking.clear()
 
     def repeat(self, ctx: Context) -> None:
-        """Ask again who has not voted, or abort; announce what is not known to be done; ask what was decided."""
+        """Resend prepares, commit decisions and votes, and abort the polls that have timed out."""
         for name, poll in list(self.polls.items()):
             if ctx.now - poll.begun > VOTE_TIMEOUT:
                 self.give_up(ctx, name)
@@ -200,5 +203,5 @@ class TransactionServer(GroupServer):
             self.vote(ctx, name, promise.coordinator, prepared=True)
 
     def give_up(self, ctx: Context, name: Name) -> None:
-        """Votes are missing for too long."""
+        """Propose an abort after the vote timeout."""
         self.propose(ctx, (DECIDE, (name, None)))

@@ -1,8 +1,8 @@
-"""The state machine of a group: its shards, locks, promises and decisions.
+"""A group's state machine: its shards, locks, prepared transactions and decisions.
 
-Two-phase commit in which every party is a replica group (UW dslabs, lab 4, part 3; Corbett et al., "Spanner", OSDI
-2012, section 4.2.1). What two-phase commit has on disk is in the group's log here, so that there is no recovery but
-that of the log: who leads next goes on. Abort is presumed: of transactions that do not commit nothing is kept.
+This is two-phase commit between replica groups (UW dslabs, lab 4, part 3; Corbett et al., "Spanner", OSDI 2012, section
+4.2.1). The group's log replaces the disk, so a new leader continues without a separate recovery protocol. It uses
+presumed abort, so aborted transactions leave no record.
 """
 
 from collections.abc import Iterable, Mapping
@@ -28,7 +28,7 @@ class Part(NamedTuple):
 
 
 class Voting(NamedTuple):
-    """A transaction that this group coordinates and has not decided: who asked for what, its own keys, and the rest."""
+    """An undecided transaction at its coordinator: the client's request, the local keys, and the participants."""
 
     client: str
     number: int
@@ -39,7 +39,7 @@ class Voting(NamedTuple):
 
 
 class Due(NamedTuple):
-    """What a participant has to write, since it was decided to commit, until it is known to have done so."""
+    """A participant's writes in a committed transaction, kept until it acknowledges them."""
 
     group: str
     servers: tuple[str, ...]
@@ -47,34 +47,34 @@ class Due(NamedTuple):
 
 
 class Promise(NamedTuple):
-    """What this group is prepared for: the servers of the coordinator, and the keys."""
+    """A prepared transaction at a participant: the coordinator's servers, and the locked keys."""
 
     coordinator: tuple[str, ...]
     keys: tuple[str, ...]
 
 
 class TransactionStore(ShardStore):
-    """The shards of a group, and the transactions on them. Nobody waits for a lock: who does not get it is refused."""
+    """A group's shards and transactions. A transaction that cannot get a lock is rejected instead of waiting."""
 
     def __init__(self, group: str) -> None:
         super().__init__(group)
         self.locks: dict[str, Name] = {}
-        """Who holds the lock of a key, for reading or writing."""
+        """The transaction that holds each key's lock. Locks are exclusive, even for reads."""
         self.begun = 0
-        """How many transactions among several groups it has begun to coordinate."""
+        """The number of cross-group transactions that this group has started as coordinator."""
         self.voting: dict[Name, Voting] = {}
         self.decided: dict[Name, tuple[Due, ...]] = {}
-        """What it has decided to commit, with the participants that are not known to have done so."""
+        """Committed transactions, with the participants that have not acknowledged them."""
         self.prepared: dict[Name, Promise] = {}
         self.newest: dict[str, int] = {}
-        """By coordinator, the newest transaction that it was ever prepared for. Older ones come too late."""
+        """The highest transaction number ever prepared, by coordinator. New prepares must exceed it."""
         self.draining: frozenset[int] = frozenset()
         """Shards that are to move as soon as the last of their locks is released."""
 
     def apply(self, command: tuple[str, Any]) -> bool:
-        """Carry out the command; whether it was possible. A transaction: whether it is done or under way."""
-        what, argument = command
-        match what, argument:
+        """Apply the command, and return whether it succeeded. For `begin`, that means executed or in progress."""
+        kind, argument = command
+        match kind, argument:
             case "begin", (str(client), int(number), str(f), tuple(given)):
                 return self.begin(client, number, f, given)
             case "decide", ((str(group), int(number)), values):
@@ -90,7 +90,7 @@ class TransactionStore(ShardStore):
     # The coordinator
 
     def begin(self, client: str, number: int, f: str, argument: Argument) -> bool:
-        """Execute a transaction at once if all its keys are here; else lock those that are, and have it voted on."""
+        """Execute a single-group transaction immediately. Otherwise lock the local keys and open the vote."""
         home = self.shards.get(home_of(argument))
         if home is None:
             return False
@@ -103,13 +103,13 @@ class TransactionStore(ShardStore):
                 return False
             self.execute(client, number, f, argument, self.values(keys))
             return True
-        mine = tuple(key for key in keys if all(key not in part.keys for part in parts))
-        if not self.lockable(mine):
+        local_keys = tuple(key for key in keys if all(key not in part.keys for part in parts))
+        if not self.lockable(local_keys):
             return False
         self.begun += 1
         name = (self.group, self.begun)
-        self.voting[name] = Voting(client, number, f, argument, mine, parts)
-        self.lock(name, mine)
+        self.voting[name] = Voting(client, number, f, argument, local_keys, parts)
+        self.lock(name, local_keys)
         return True
 
     def is_voting(self, client: str, number: int) -> bool:
@@ -123,17 +123,18 @@ class TransactionStore(ShardStore):
             by_group.setdefault(self.configuration.owners[shard_of(key)], []).append(key)
         by_group.pop(self.group, None)
         return tuple(
-            Part(group, self.configuration.servers(group), tuple(its)) for group, its in sorted(by_group.items())
+            Part(group, self.configuration.servers(group), tuple(group_keys))
+            for group, group_keys in sorted(by_group.items())
         )
 
     def decide(self, name: Name, values: Pairs | None) -> bool:
-        """Commit, given what all participants have found, or abort. The first decision in the log is the decision."""
+        """Commit with the participants' `values`, or abort if None. Only the first decision in the log takes effect."""
         voting = self.voting.pop(name, None)
         if voting is None:
             return False
         if values is not None:
-            found = {**self.values(voting.keys), **dict(values)}
-            writes = self.execute(voting.client, voting.number, voting.f, voting.argument, found)
+            all_values = {**self.values(voting.keys), **dict(values)}
+            writes = self.execute(voting.client, voting.number, voting.f, voting.argument, all_values)
             self.decided[name] = tuple(
                 Due(part.group, part.servers, tuple((key, writes[key]) for key in part.keys if key in writes))
                 for part in voting.parts
@@ -144,7 +145,7 @@ class TransactionStore(ShardStore):
     def execute(
         self, client: str, number: int, f: str, argument: Argument, values: Mapping[str, Scalar]
     ) -> dict[str, Scalar]:
-        """Answer the client, and write what is to be written here; all that is to be written."""
+        """Record the client's reply and apply the local writes. Return the writes for all groups."""
         output, writes = effect(f, argument, values)
         home = self.shards[home_of(argument)]
         if home.newest(client) < number:
@@ -153,7 +154,7 @@ class TransactionStore(ShardStore):
         return writes
 
     def finish(self, name: Name, participant: str) -> bool:
-        """A participant has done what was decided; once all have, the decision is forgotten."""
+        """Record a participant's acknowledgment, and delete the decision after the last one."""
         if name not in self.decided:
             return False
         left = tuple(due for due in self.decided[name] if due.group != participant)
@@ -166,7 +167,7 @@ class TransactionStore(ShardStore):
     # The participants
 
     def prepare(self, name: Name, coordinator: tuple[str, ...], keys: tuple[str, ...]) -> bool:
-        """Lock the keys and promise to do what is decided, unless it is too late or they are not to be had."""
+        """Lock the keys and become prepared. Return False if the request is late or the keys cannot be locked."""
         if name in self.prepared:
             return True
         if self.is_late(name) or not self.lockable(keys):
@@ -177,12 +178,12 @@ class TransactionStore(ShardStore):
         return True
 
     def is_late(self, name: Name) -> bool:
-        """Whether it may be a copy of what was over long ago. If it is not, its coordinator begins anew."""
+        """Return whether this may be a duplicate of a finished transaction. A false positive only causes a retry."""
         group, number = name
         return number <= self.newest.get(group, 0)
 
     def end(self, name: Name, writes: Pairs | None) -> bool:
-        """Do what was decided, once."""
+        """Commit a prepared transaction with `writes`, or abort it if None. Return False if it is not prepared."""
         if self.prepared.pop(name, None) is None:
             return False
         self.write(writes or ())
@@ -192,11 +193,10 @@ class TransactionStore(ShardStore):
     # Keys and locks
 
     def values(self, keys: Iterable[str]) -> dict[str, Scalar]:
-        """What the keys hold, all of which are here."""
+        """Return the values of the keys, which must all be served here."""
         return {key: self.shards[shard_of(key)].data.get(key, MISSING) for key in keys}
 
     def write(self, pairs: Iterable[tuple[str, Scalar]]) -> None:
-        """Give keys new values."""
         for key, value in pairs:
             self.shards[shard_of(key)].data[key] = value
 
@@ -209,7 +209,6 @@ class TransactionStore(ShardStore):
         return self.free(keys) and self.draining.isdisjoint(map(shard_of, keys))
 
     def lock(self, name: Name, keys: Iterable[str]) -> None:
-        """Give the locks of the keys to a transaction."""
         self.locks.update(dict.fromkeys(keys, name))
 
     def release(self, name: Name) -> None:
@@ -217,26 +216,26 @@ class TransactionStore(ShardStore):
         self.locks = {key: holder for key, holder in self.locks.items() if holder != name}
 
     def holders(self) -> list[tuple[Name, tuple[str, ...]]]:
-        """The transactions that are not over, with the keys whose locks they have."""
+        """Return the open transactions, each with its locked keys."""
         coordinated = [(name, voting.keys) for name, voting in self.voting.items()]
         return coordinated + [(name, promise.keys) for name, promise in self.prepared.items()]
 
     def do(self, request: Request) -> bool:
-        """Carry out a request on one key, if it is served at this point of the log and not locked."""
+        """Apply a single-key request, if the key is served at this point in the log and is not locked."""
         return str(request[3]) not in self.locks and super().do(request)
 
-    # Movement
+    # Shard migration
 
     def may_change_to(self, new: Configuration) -> bool:
         """Whether it is the next configuration, the present one is complete, and nothing that leaves is locked."""
         return super().may_change_to(new) and self.leavers(new).isdisjoint(map(shard_of, self.locks))
 
     def leavers(self, new: Configuration) -> frozenset[int]:
-        """The shards that a configuration takes away."""
+        """Return the shards that this group loses in the new configuration."""
         return self.configuration.shards(self.group) - new.shards(self.group)
 
     def configure(self, new: Configuration) -> bool:
-        """Change to the next configuration, or see to it that nothing more is locked in the shards that leave."""
+        """Adopt the next configuration. If outgoing shards still have locks, block new locks on them instead."""
         if super().may_change_to(new):
             self.draining = self.leavers(new)
         if not super().configure(new):
@@ -251,7 +250,7 @@ class TransactionStore(ShardStore):
         return *super().part_names(), *states, "draining shards"
 
     def snapshot(self) -> Data:
-        """The whole state. Locks are what is voted on and prepared."""
+        """Return the complete state. Locks are omitted, because `restore` derives them from the open transactions."""
         shards = super().snapshot()
         assert isinstance(shards, tuple)
         voting = tuple((*name, *each[:-1], tuple(map(tuple, each.parts))) for name, each in sorted(self.voting.items()))
@@ -268,7 +267,7 @@ class TransactionStore(ShardStore):
         return cast("Data", (*shards, *rest))
 
     def restore(self, snapshot: Any) -> None:
-        """Take over a snapshot, and forget the rest."""
+        """Replace the state with the snapshot."""
         *shards, self.begun, voting, decided, prepared, newest, draining = snapshot
         super().restore(tuple(shards))
         self.newest, self.draining = dict(newest), frozenset(draining)

@@ -1,4 +1,4 @@
-"""Transactions on the sharded store as the bench sees them: nodes, fault model, monitors and bugs."""
+"""Declares the transactional sharded store: its nodes, fault model, monitors and bugs."""
 
 from dataclasses import replace
 from functools import partial
@@ -20,11 +20,9 @@ from .server import TransactionServer
 
 
 def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> Deployment:
-    """The nodes of the sharded store, whose groups carry out transactions too; the given number of servers for each.
+    """Deploy the sharded store with transaction support, with `servers` replicas per group.
 
-    `replica` is what their logs are agreed by.
-
-    Raises UsageError if there is no planted bug of that name.
+    `replica` selects the consensus protocol. Raise UsageError for an unknown bug.
     """
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"transactions has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
