@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made with two-phase commit, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes with two-phase commit, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -19,7 +19,7 @@ class Nodes:
 
 
 class ForgetsDecisions(TransactionManager):
-    """Announces decisions before they are on disk: they are written with the next outcome of an abort, or never."""
+    """Announces commits without syncing them. They become durable only when a later abort syncs."""
 
     def log(self, ctx: Context, transaction: Transaction, client: str, outcome: Outcome) -> None:
         ctx.storage.put(place(transaction), (transaction, self.deciding[transaction], client, outcome))
@@ -33,7 +33,7 @@ class ForgetsDecisions(TransactionManager):
 
 
 class AnswersTwice(TransactionManager):
-    """Remembers what clients were told in memory only: after a restart a repeated request is a new transaction."""
+    """Loses the clients' outcomes in a restart, so a retry runs as a new transaction."""
 
     def start(self, ctx: Context) -> None:
         super().start(ctx)
@@ -41,14 +41,14 @@ class AnswersTwice(TransactionManager):
 
 
 class MajorityCommits(TransactionManager):
-    """Takes more than half of the votes for all."""
+    """Commits with a majority of the votes instead of all."""
 
     def elected(self, voting: Voting) -> bool:
         return 2 * len(voting.votes) > len(voting.changes)
 
 
 class SilenceIsConsent(TransactionManager):
-    """Commits when the time for votes is over and nobody was against."""
+    """Counts missing votes as yes after the timeout."""
 
     def give_up(self, ctx: Context, transaction: Transaction) -> None:
         voting = self.voting[transaction]
@@ -64,7 +64,7 @@ class ForgetsPromises(ResourceManager):
 
 
 class DecidesAlone(ResourceManager):
-    """Aborts what it is still prepared for when it is about to ask for the second time."""
+    """Aborts a prepared transaction unilaterally instead of asking for the decision a second time."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -86,7 +86,7 @@ class ReadsLocked(ResourceManager):
 
 
 class LateCopies(ResourceManager):
-    """Does not remember what is over: a late copy of a request is prepared for, and may be committed again."""
+    """Forgets finished transactions, so late duplicates can prepare and commit them again."""
 
     def is_over(self, transaction: Transaction) -> bool:
         return False

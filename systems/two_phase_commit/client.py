@@ -1,4 +1,4 @@
-"""The client: has a transaction carried out, and asks until it hears the outcome."""
+"""The client, which submits a transaction and retries until it learns the outcome."""
 
 from typing import Final
 
@@ -12,9 +12,9 @@ RETRY_INTERVAL: Final = 100_000_000
 
 
 class Client(ClientNode):
-    """`transfer` has the input (from, to, amount), `read` the numbers of accounts, and answers what they hold.
+    """`transfer` takes (from, to, amount). `read` takes account numbers and returns their balances.
 
-    A transaction that was aborted fails: it certainly had no effect.
+    An aborted transaction has the outcome `fail`, because it definitely had no effect.
     """
 
     def __init__(self) -> None:

@@ -13,8 +13,8 @@ from .transaction_manager import TransactionManager
 class OneDecision:
     """No resource manager commits a transaction that another one aborts.
 
-    The state holds the decisions that resource managers have carried out. (What the transaction manager has decided
-    counts only once it is on disk, which cannot be seen here.)
+    The state holds the decisions that resource managers have applied. The transaction manager's decision counts only
+    once it is durable, which a monitor cannot observe.
     """
 
     name = "one-decision"
@@ -38,9 +38,9 @@ class OneDecision:
 
 
 class AllPrepared:
-    """A transaction is decided to be committed only when all participants are prepared for it.
+    """The manager decides to commit only if all participants are prepared.
 
-    The state holds who is prepared for which transactions.
+    The state holds each participant's prepared transactions, and the decisions that were already checked.
     """
 
     name = "all-prepared"

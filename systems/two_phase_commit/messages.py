@@ -8,17 +8,17 @@ MANAGER = "tm"
 """The name of the one node that runs the transaction manager."""
 
 FIRST_BALANCE = 10
-"""What every account holds at first."""
+"""The initial balance of every account."""
 
 Changes: TypeAlias = tuple[tuple[int, int], ...]
-"""By how much which accounts change; 0 for one that is only read."""
+"""(account, amount) pairs. The amount is 0 for an account that is only read."""
 
 Balances: TypeAlias = tuple[tuple[int, int], ...]
-"""Accounts with what they hold."""
+"""(account, balance) pairs."""
 
 
 class Transaction(Message):
-    """The name of a transaction. Its manager never gives a name twice: `epoch` is the number of its restarts."""
+    """A transaction ID. It includes the manager's restart count, `epoch`, so it is never reused."""
 
     epoch: int
     number: int
@@ -35,7 +35,7 @@ class Begin(Message):
 
 
 class Outcome(Message):
-    """Whether the changes took effect; if so, what the accounts held before."""
+    """Whether the transaction committed, and if so, the balances before it."""
 
     number: int
     committed: bool
@@ -46,8 +46,10 @@ class Outcome(Message):
 
 
 class Prepare(Message):
-    """Can you make these changes? All transactions before `oldest` are decided, and those
-    that were committed are over everywhere."""
+    """Requests a vote on the changes.
+
+    All transactions before `oldest` are decided, and every participant has acknowledged the committed ones.
+    """
 
     transaction: Transaction
     changes: Changes
@@ -55,7 +57,9 @@ class Prepare(Message):
 
 
 class Vote(Message):
-    """I can and will, whatever happens, if you say so: these accounts hold that now, and wait. Or I cannot."""
+    """A participant's vote. If `prepared`, it has locked the accounts with these balances and promises to commit on
+    request.
+    """
 
     transaction: Transaction
     prepared: bool
@@ -63,24 +67,24 @@ class Vote(Message):
 
 
 class Commit(Message):
-    """All have voted for it: make the changes."""
+    """Tells a participant to apply its prepared changes."""
 
     transaction: Transaction
 
 
 class Abort(Message):
-    """Not all have: forget the changes."""
+    """Tells a participant to discard its prepared changes."""
 
     transaction: Transaction
 
 
 class Acknowledge(Message):
-    """The transaction is over here."""
+    """Acknowledges a `Commit`."""
 
     transaction: Transaction
 
 
 class Inquire(Message):
-    """What became of the transaction that I am prepared for?"""
+    """A prepared participant's request for the decision."""
 
     transaction: Transaction

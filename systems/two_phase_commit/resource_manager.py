@@ -1,4 +1,4 @@
-"""A resource manager: holds accounts, votes on changes to them, and does what was decided."""
+"""The resource manager, which holds accounts, votes on changes to them, and applies the decisions."""
 
 from typing import TypeAlias, cast
 
@@ -18,16 +18,16 @@ from .messages import (
 )
 
 INQUIRY_INTERVAL = 100_000_000
-"""How often a resource manager asks what became of the transactions that it is prepared for (nanoseconds)."""
+"""How often a resource manager requests the decisions on its prepared transactions (nanoseconds)."""
 
 State: TypeAlias = tuple[Balances, tuple[tuple[Transaction, bool], ...], Transaction]
-"""Balances, the transactions that are over with whether they were committed, and before which all are over."""
+"""The persisted `balances`, `over` and `oldest`."""
 
 
 class ResourceManager(Node):
-    """Once prepared it can no longer decide by itself: the accounts stay locked until it hears the decision.
+    """A participant. Once prepared, it keeps the accounts locked until it learns the decision.
 
-    A lock that is taken is a vote against, so nobody ever waits for a lock, and there is no deadlock.
+    It votes no if an account is already locked, so transactions never wait for locks and cannot deadlock.
     """
 
     def __init__(self) -> None:
@@ -35,12 +35,11 @@ class ResourceManager(Node):
         """The accounts that were changed; all others hold FIRST_BALANCE."""
         self.prepared: dict[Transaction, Changes] = {}
         self.over: dict[Transaction, bool] = {}
-        """Transactions that this manager has heard the decision on, and whether it was to commit. Those before `oldest`
-        are left out."""
+        """Whether each finished transaction committed. Transactions before `oldest` are pruned."""
         self.oldest = Transaction(0, 0)
 
     def start(self, ctx: Context) -> None:
-        """Recover the state and what was prepared; ask what became of that."""
+        """Recover the state and the prepared transactions, and request their decisions."""
         state = cast("State | None", ctx.storage.get("state"))
         if state is not None:
             balances, over, self.oldest = state
@@ -60,7 +59,7 @@ class ResourceManager(Node):
         self.forget(msg.oldest)
         transaction = msg.transaction
         if self.is_over(transaction):
-            return  # a copy that was late
+            return  # a late duplicate
         if transaction not in self.prepared:
             if not self.possible(msg.changes):
                 ctx.send(src, Vote(transaction, False, ()))
@@ -69,7 +68,7 @@ class ResourceManager(Node):
         ctx.send(src, Vote(transaction, True, self.held(msg.changes)))
 
     def is_over(self, transaction: Transaction) -> bool:
-        """Whether this manager has heard the decision on it."""
+        """Return whether the transaction is known to be decided."""
         return transaction in self.over or before(transaction, self.oldest)
 
     def possible(self, changes: Changes) -> bool:
@@ -82,18 +81,17 @@ class ResourceManager(Node):
         return {account for changes in self.prepared.values() for account, _ in changes}
 
     def prepare(self, ctx: Context, transaction: Transaction, changes: Changes) -> None:
-        """Promise to make the changes. The vote does not leave before the promise is on disk."""
+        """Persist the prepare record. The vote is held until the sync completes."""
         self.prepared[transaction] = changes
         ctx.storage.put(place(transaction), (transaction, changes))
         self.keep(ctx)
         ctx.storage.sync()
 
     def balance(self, account: int) -> int:
-        """What the account holds."""
         return self.balances.get(account, FIRST_BALANCE)
 
     def held(self, changes: Changes) -> Balances:
-        """What the accounts of the changes hold."""
+        """Return the current balances of the affected accounts."""
         return tuple((account, self.balance(account)) for account, _ in changes)
 
     # The second phase
@@ -107,12 +105,12 @@ class ResourceManager(Node):
         ctx.send(src, Acknowledge(msg.transaction))
 
     def on_Abort(self, ctx: Context, src: str, msg: Abort) -> None:
-        # The manager does not wait for anybody to hear of an abort, so what is prepared may be over for it.
+        # Aborts are not acknowledged, so `oldest` may have passed a transaction that is still prepared here.
         if msg.transaction in self.prepared or not self.is_over(msg.transaction):
             self.end(ctx, msg.transaction, committed=False)
 
     def end(self, ctx: Context, transaction: Transaction, *, committed: bool) -> None:
-        """The decision was heard: note it, and unlock the accounts. What follows waits until that is on disk."""
+        """Persist the decision and unlock the accounts."""
         self.prepared.pop(transaction, None)
         self.over[transaction] = committed
         self.keep(ctx)
@@ -120,12 +118,12 @@ class ResourceManager(Node):
         ctx.storage.sync()
 
     def keep(self, ctx: Context) -> None:
-        """Write balances and ends as one record, so that a kill keeps both or neither."""
+        """Write the balances and decisions as one record, so that a kill keeps both or neither."""
         state: State = tuple(self.balances.items()), tuple(self.over.items()), self.oldest
         ctx.storage.put("state", state)
 
     def forget(self, oldest: Transaction) -> None:
-        """No request of a transaction before that is to be looked at any more."""
+        """Advance `oldest`, and prune the decisions before it. Requests to prepare those transactions are ignored."""
         if before(self.oldest, oldest):
             self.oldest = oldest
             self.over = {each: committed for each, committed in self.over.items() if not before(each, oldest)}
@@ -142,5 +140,5 @@ def before(first: Transaction, second: Transaction) -> bool:
 
 
 def place(transaction: Transaction) -> str:
-    """Where the promise to commit is stored."""
+    """Return the storage key of the transaction's prepare record."""
     return f"prepared/{transaction.epoch:06}.{transaction.number:012}"

@@ -1,4 +1,4 @@
-"""The bank on two-phase commit as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the two-phase commit bank: its nodes, fault model, monitors and bugs."""
 
 from functools import partial
 

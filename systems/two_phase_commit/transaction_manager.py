@@ -1,9 +1,9 @@
-"""The transaction manager: asks all, decides, and sees to it that everybody hears of it.
+"""The transaction manager, which collects votes, decides, and announces the decision.
 
 Two-phase commit with presumed abort (Mohan, Lindsay & Obermarck, "Transaction management in the R* distributed database
 management system", ACM TODS 1986, section 3; Gray & Lamport, "Consensus on transaction commit", ACM TODS 2006, section
-3). Only the decision to commit is logged, before anybody hears of it. A manager that does not know a transaction has
-not decided to commit it, and after a restart never will: whoever asks is told to abort.
+3). Only commit decisions are logged, before they are announced. A transaction that was undecided at a restart can never
+commit, so the manager reports any unknown transaction as aborted.
 """
 
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ VOTE_TIMEOUT = 100_000_000
 """How long the manager waits for all votes before it aborts (nanoseconds)."""
 
 REPEAT_INTERVAL = 50_000_000
-"""How often it repeats what was not answered (nanoseconds)."""
+"""The retransmission interval (nanoseconds)."""
 
 
 class Voting:
@@ -26,24 +26,24 @@ class Voting:
         self.client = client
         self.begin = begin
         self.changes = dict(changes)
-        """What is asked of each participant."""
+        """The changes for each participant."""
         self.begun = begun
         self.votes: dict[str, Balances] = {}
-        """Who has voted for it, with what its accounts hold."""
+        """The balances reported by each participant that voted yes."""
 
 
 class TransactionManager(Node):
-    """Coordinates all transactions. Which resource manager has which account is known to all."""
+    """Coordinates all transactions. Accounts are assigned to resource managers statically."""
 
     def __init__(self, managers: tuple[str, ...]) -> None:
         self.managers = managers
         self.begun = 0
-        """How many transactions this life has begun."""
+        """The number of transactions started since the last restart."""
         self.voting: dict[Transaction, Voting] = {}
         self.deciding: dict[Transaction, tuple[str, ...]] = {}
         """Transactions that were decided to commit, with the participants that have not acknowledged it yet."""
         self.outcomes: dict[str, Outcome] = {}
-        """The outcome of the newest transaction of each client, against repetitions."""
+        """The outcome of each client's latest transaction, for deduplication."""
 
     def start(self, ctx: Context) -> None:
         """Recover the decisions, and tell the participants again."""
@@ -56,13 +56,14 @@ class TransactionManager(Node):
             self.deciding[transaction] = participants
             if client not in self.outcomes or self.outcomes[client].number < outcome.number:
                 self.outcomes[client] = outcome
-                ctx.storage.put(f"client/{client}", outcome)  # A kill came before this write, and the decision will go.
+                # A kill prevented this write. Redo it, because the commit record will be deleted.
+                ctx.storage.put(f"client/{client}", outcome)
         self.on_timer_repeat(ctx)
 
     def role(self) -> str:
         return "transaction manager"
 
-    # The first phase: everybody votes
+    # Phase 1: voting
 
     def on_Begin(self, ctx: Context, src: str, msg: Begin) -> None:
         outcome = self.outcomes.get(src)
@@ -78,7 +79,7 @@ class TransactionManager(Node):
         self.ask(ctx, transaction)
 
     def shares(self, changes: Changes) -> dict[str, Changes]:
-        """The changes by who is to make them."""
+        """Group the changes by resource manager."""
         shares: dict[str, Changes] = {}
         for account, change in changes:
             manager = self.managers[account % len(self.managers)]
@@ -86,7 +87,7 @@ class TransactionManager(Node):
         return shares
 
     def ask(self, ctx: Context, transaction: Transaction) -> None:
-        """Ask those that have not voted yet."""
+        """Send `Prepare` to the participants that have not voted."""
         voting = self.voting[transaction]
         for participant, changes in voting.changes.items():
             if participant not in voting.votes:
@@ -108,13 +109,13 @@ class TransactionManager(Node):
             self.commit(ctx, msg.transaction)
 
     def elected(self, voting: Voting) -> bool:
-        """Whether all have voted for it."""
+        """Return whether all participants have voted yes."""
         return len(voting.votes) == len(voting.changes)
 
-    # The second phase: everybody hears the decision
+    # Phase 2: the decision
 
     def commit(self, ctx: Context, transaction: Transaction) -> None:
-        """Decide to commit. Nobody hears of it before it is on disk."""
+        """Decide to commit. The announcements are held until the decision is durable."""
         voting = self.voting.pop(transaction)
         balances = tuple(sorted(pair for vote in voting.votes.values() for pair in vote))
         outcome = Outcome(voting.begin.number, True, balances)
@@ -124,12 +125,12 @@ class TransactionManager(Node):
         self.announce(ctx, transaction)
 
     def log(self, ctx: Context, transaction: Transaction, client: str, outcome: Outcome) -> None:
-        """Write the decision, with the outcome that the client is to hear, as one record."""
+        """Persist the decision and the client's outcome as one record."""
         ctx.storage.put(place(transaction), (transaction, self.deciding[transaction], client, outcome))
         ctx.storage.sync()
 
     def answer(self, ctx: Context, client: str, outcome: Outcome) -> None:
-        """Tell the client, and remember for its repetitions what it was told: that never changes, come what may."""
+        """Persist the outcome and send it to the client, so that retries get the same outcome."""
         if client not in self.outcomes or self.outcomes[client].number < outcome.number:
             self.outcomes[client] = outcome
             ctx.storage.put(f"client/{client}", outcome)
@@ -137,12 +138,12 @@ class TransactionManager(Node):
         ctx.send(client, outcome)
 
     def announce(self, ctx: Context, transaction: Transaction) -> None:
-        """Tell the participants that have not acknowledged it."""
+        """Send `Commit` to the participants that have not acknowledged it."""
         for participant in self.deciding[transaction]:
             ctx.send(participant, Commit(transaction))
 
     def abort(self, ctx: Context, transaction: Transaction) -> None:
-        """Decide to abort. The decision needs no log, it is what everybody presumes; what the client was told does."""
+        """Decide to abort. Abort is presumed, so only the client's outcome is persisted."""
         voting = self.voting.pop(transaction)
         self.answer(ctx, voting.client, Outcome(voting.begin.number, False, ()))
         for participant in voting.changes:
@@ -157,7 +158,7 @@ class TransactionManager(Node):
             self.forget(ctx, msg.transaction)
 
     def forget(self, ctx: Context, transaction: Transaction) -> None:
-        """All have acknowledged it: nobody will ask again. A kill may bring it back, which does no harm."""
+        """Delete a fully acknowledged decision. A kill may undo the deletion, which is harmless."""
         del self.deciding[transaction]
         ctx.storage.delete(place(transaction))
 
@@ -178,10 +179,10 @@ class TransactionManager(Node):
         ctx.set_timer("repeat", REPEAT_INTERVAL)
 
     def give_up(self, ctx: Context, transaction: Transaction) -> None:
-        """Not all votes came in time."""
+        """Abort after the vote timeout."""
         self.abort(ctx, transaction)
 
 
 def place(transaction: Transaction) -> str:
-    """Where the decision to commit is logged."""
+    """Return the storage key of the transaction's commit record."""
     return f"commit/{transaction.epoch:06}/{transaction.number:012}"
