@@ -1,4 +1,4 @@
-"""Planted bugs: mistakes that are made in this lab, each one small change to the correct nodes."""
+"""Planted bugs: common mistakes in this lab, each a small change to the correct nodes."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ class Nodes:
 
 
 FLUSH: Final = 20_000_000
-"""How long AnswersUnsynced leaves what it has written in memory (nanoseconds)."""
+"""How long AnswersUnsynced delays its sync (nanoseconds)."""
 
 
 class AnyVersion(Server):
@@ -34,7 +34,7 @@ class AnyVersion(Server):
 
 
 class PreviousVersion(Server):
-    """Takes the previous version for the current one too."""
+    """Also accepts a put for the previous version."""
 
     def replaces(self, version: int, current: int) -> bool:
         return version in (current, current - 1)
@@ -49,7 +49,7 @@ class VolatileVersions(Server):
 
 
 class AnswersUnsynced(Server):
-    """Answers at once, and has its writes on disk a little later."""
+    """Responds immediately, and syncs its writes later."""
 
     def write(self, ctx: Context, key: Scalar, new: Version) -> None:
         self.data[key] = new
@@ -61,14 +61,14 @@ class AnswersUnsynced(Server):
 
 
 class MaybeIsNo(Client):
-    """Takes every mismatch for "did not take effect"."""
+    """Reports every mismatch as a put that had no effect."""
 
     def mismatch(self, ctx: Context, op: Invocation, put: Put, msg: Mismatch) -> None:
         ctx.complete(op, "ok", False)
 
 
 class MaybeIsYes(Client):
-    """Takes a mismatch that may be of its own making for "took effect"."""
+    """Reports an ambiguous mismatch as a successful put."""
 
     def mismatch(self, ctx: Context, op: Invocation, put: Put, msg: Mismatch) -> None:
         ctx.complete(op, "ok", msg.version != put.version + 1)

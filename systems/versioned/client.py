@@ -1,4 +1,4 @@
-"""The client: asks until it is answered, and says "maybe" where it cannot know."""
+"""The client, which retries until it gets a response, and reports an unknown outcome for an ambiguous put."""
 
 from typing import Final
 
@@ -10,11 +10,11 @@ from .messages import Done, Get, Got, Mismatch, Put
 
 SERVER: Final = "s1"
 RETRY_INTERVAL: Final = 50_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 
 class Client(ClientNode):
-    """Has one request open at a time. A put has the input (value, version) and answers whether it took effect."""
+    """Has one pending request at a time. A put takes (value, version), and returns whether it took effect."""
 
     def __init__(self) -> None:
         self.op: Invocation | None = None
@@ -45,10 +45,10 @@ class Client(ClientNode):
             self.finish(ctx)
 
     def mismatch(self, ctx: Context, op: Invocation, put: Put, msg: Mismatch) -> None:
-        """Answer a put that did not take effect when this copy of it arrived.
+        """Complete a put that the server rejected with a version mismatch.
 
-        If the current version is the one that it would have written, and somebody else wrote it, no copy of it took
-        effect or ever will, since versions only grow. Otherwise it may have been this put that took the version away.
+        If another put wrote exactly the next version, no copy of this put took effect or ever will, because versions
+        only increase. Otherwise an earlier copy may have succeeded, so the outcome is unknown.
         """
         if msg.version == put.version + 1:
             ctx.complete(op, "ok", False)
@@ -56,7 +56,7 @@ class Client(ClientNode):
             ctx.complete(op, "info", error="maybe: another version was current when the answer was given")
 
     def finish(self, ctx: Context) -> None:
-        """The open request has been answered."""
+        """Clear the pending request and stop retrying."""
         ctx.cancel_timer("retry")
         self.op = self.request = None
 

@@ -11,9 +11,9 @@ from .server import Server, Version
 
 
 class OneByOne:
-    """While the server is up, the versions of each key are counted up one by one, and each keeps its value.
+    """While the server is up, every change to a key increments its version by exactly one.
 
-    The state holds the current version of each key. A kill may lose the last one, which was not answered then.
+    The state holds each key's current version. A kill may undo an unacknowledged put.
     """
 
     name = "one-by-one"

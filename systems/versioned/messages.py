@@ -12,14 +12,14 @@ class Writer(Message):
 
 
 class Get(Message):
-    """What is the value of `key`?"""
+    """Requests the value and version of `key`."""
 
     number: int
     key: Scalar
 
 
 class Got(Message):
-    """The value, and how many puts there were before: its version. Nothing has version 0."""
+    """A key's value and version, which counts its successful puts. An unwritten key has version 0."""
 
     number: int
     value: Data
@@ -42,9 +42,9 @@ class Done(Message):
 
 
 class Mismatch(Message):
-    """The put did not take effect just now: the current version is `version`, and `writer` has written it.
+    """Rejects a put, and reports the current version and its writer.
 
-    Whether an earlier copy of the same put took effect is for the client to work out.
+    The client must determine whether an earlier copy of the put may have taken effect.
     """
 
     number: int

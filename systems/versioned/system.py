@@ -1,4 +1,4 @@
-"""The versioned store as the bench sees it: nodes, fault model, monitors and bugs."""
+"""Declares the versioned store: its nodes, fault model, monitors and bugs."""
 
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND
