@@ -23,7 +23,7 @@ class Address(msgspec.Struct, frozen=True):
 
 
 class Member(msgspec.Struct, frozen=True):
-    """A container, with the ports at which clients may be served in it. There are none if a file gives its address."""
+    """A container and its candidate client ports. `ports` is empty if a cluster file specifies the address."""
 
     id: str
     name: str
@@ -31,10 +31,10 @@ class Member(msgspec.Struct, frozen=True):
 
 
 class Containers(msgspec.Struct, frozen=True, kw_only=True):
-    """The containers of a cluster. `engine` is the command that leads to their engine, such as `sudo docker`.
+    """The containers of a cluster. `engine` is the container engine's command, such as `sudo docker`.
 
-    `servers` are those of the nodes. `others` are the running containers beside them, of which those with ports may be
-    proxies. `ended` are the names of those that do not run.
+    `servers` holds each node's container. `others` holds the remaining running containers, which may be proxies if they
+    have ports. `ended` names the stopped containers.
     """
 
     engine: tuple[str, ...]
@@ -45,11 +45,11 @@ class Containers(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Placement(msgspec.Struct, frozen=True, kw_only=True):
-    """The container of a node, and the way to it.
+    """A node's container, and how to reach it.
 
-    `engine` is a shell command with a fixed context, such as `ssh db1 docker --context default`. `identity` tells the
-    engine that answered there at the start from any other. `networks` has the container's address in each network, and
-    `published` the host's port for each of its ports, both as they were at the start.
+    `engine` is a shell command with a fixed context, such as `ssh db1 docker --context default`. `identity` identifies
+    the engine that this command reached at startup. `networks` maps each network to the container's address, and
+    `published` maps container ports to host ports, both as of startup.
     """
 
     engine: str
@@ -68,14 +68,22 @@ class Risk(msgspec.Struct, frozen=True):
 
 
 class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
-    """A cluster, and how faults are injected into it.
+    """A running cluster, and how to inject faults into it.
 
-    `source` is its URL or the absolute path of its file. `commands` are shell templates by verb, which run in
-    `directory`. `settings` include passwords. `fault_time` is the mean length of a fault, and `recovery_time` how
-    long the cluster may take to recover, `failover_time` how long to replace a server (nanoseconds). `notes` are
-    warnings about the description. `refusals` say by verb why a fault cannot be injected, and `remarks` in which way
-    it differs from what its name says. With `containers`, the addresses of nodes are looked up when they are needed.
-    `placements` has the nodes whose containers are known. `kill_risk` is None only if kills were shown to be safe.
+    Attributes:
+        source: Its URL, or the absolute path of its cluster file.
+        directory: The working directory of the commands.
+        settings: Connection settings, including passwords.
+        commands: Shell command templates, by verb.
+        fault_time: The mean duration of a fault (nanoseconds).
+        recovery_time: How long the cluster may take to recover (nanoseconds).
+        failover_time: How long it may take to replace a server (nanoseconds).
+        notes: Warnings about this description.
+        refusals: Why a fault cannot be injected, by verb.
+        remarks: How a fault differs from its usual meaning, by verb.
+        containers: If set, node addresses are looked up on demand.
+        placements: The container of each node, where known.
+        kill_risk: None only if kills were shown to be safe.
     """
 
     source: str
@@ -100,7 +108,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def servers(self) -> set[Address | str]:
-        """The servers in a form that outlives their restarts: their addresses, or their containers if these move."""
+        """Server identities that survive restarts: addresses, or container IDs where the address may change."""
         members = self.containers.servers if self.containers else {}
         moving = {node: member.id for node, member in members.items() if member.ports}
         return {moving.get(node, address) for node, address in self.nodes.items()}
@@ -110,9 +118,10 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
         return {name: value for name, value in self.settings.items() if is_secret(name)}
 
     def masked(self, text: str) -> str:
-        """The text with `{password}` in place of the password.
+        """Replace the secrets in the text with placeholders such as `{password}`.
 
-        A password such as `postgres`, which is also part of a name, stays. Masking the name would reveal it.
+        Very short secrets are left as they are. So is a password such as `postgres` that is also part of a name,
+        because masking the name would reveal it.
         """
         names = " ".join((self.client, *self.nodes, self.settings.get("user", ""), self.settings.get("database", "")))
         for placeholder, secret in sorted(self._placeholders().items(), key=lambda pair: -len(pair[1])):
@@ -123,7 +132,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     def unmasked(self, text: str) -> str:
         """The inverse of `masked`, for a command that is about to run."""
         secrets = self._placeholders()
-        return re.sub(r"(?<!\$)\{[\w:]+\}", lambda found: secrets.get(found[0], found[0]), text)
+        return re.sub(r"(?<!\$)\{[\w:]+\}", lambda match: secrets.get(match[0], match[0]), text)
 
     def _placeholders(self) -> dict[str, str]:
         plain = {f"{{{name}}}": secret for name, secret in self.secrets.items()}
@@ -131,7 +140,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def address_of(text: str, port: int) -> Address:
-    """The address `host:port`, or `host` with the default port. Raises UsageError, without quoting the text."""
+    """Parse `host:port`, or `host` with the default `port`. Raise UsageError, which does not quote the input."""
     try:
         parts = urlsplit(f"//{text}")
         if parts.hostname and parts.netloc == text and not set(text) & set("@ ,") and (parts.port or port):

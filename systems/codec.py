@@ -24,10 +24,10 @@ _sound: set[type[Message]] = set()
 
 
 def handlers_of(node: type[Node]) -> dict[type[Message], str]:
-    """The message classes that a node handles, with the names of the methods that do.
+    """Map each message class that a node handles to the name of its handler.
 
-    Raises ContractError if a method called `on_…` is no handler, if one is a coroutine or a generator, if the message
-    class that it takes by its annotation has another name, or if such a message has a field that it may not have.
+    Raise ContractError if an `on_…` method is not a valid handler, is a coroutine or generator, is not named after its
+    annotated message class, or takes a message with a disallowed field type.
     """
     if node in _handlers:
         return _handlers[node]
@@ -54,7 +54,7 @@ def check_message(message: type[Message]) -> None:
         raise ContractError(f"{message.__qualname__}: cannot read its annotations: {error}") from error
     if not message.__struct_config__.frozen:
         raise ContractError(f"{message.__qualname__} is not frozen, so one node could modify another node's copy")
-    _sound.add(message)  # before its fields, which may be messages of the same class
+    _sound.add(message)  # add it first, because its fields may refer to the same class
     try:
         for name in message.__struct_fields__:
             _check_annotation(hints[name], f"{message.__qualname__}.{name}")
@@ -64,7 +64,7 @@ def check_message(message: type[Message]) -> None:
 
 
 def check_value(value: object, what: str) -> None:
-    """Raise ContractError, saying what it is, if the value could not be the field of a message."""
+    """Raise ContractError if the value is not a valid message field. `what` names it in the error."""
     kind = type(value)
     if kind is int:
         if not -_LARGEST <= value < 2 * _LARGEST:  # type: ignore[operator]
@@ -77,9 +77,9 @@ def check_value(value: object, what: str) -> None:
 
 
 class Codec:
-    """Messages to bytes and back, for the nodes of one deployment.
+    """Encodes and decodes the messages of one deployment.
 
-    Raises ContractError when it is made if two classes have the same tag, `module.Class`.
+    The constructor raises ContractError if two message classes have the same tag, `module.Class`.
     """
 
     def __init__(self, nodes: Iterable[type[Node]]) -> None:
@@ -93,7 +93,7 @@ class Codec:
             self._decoders[name] = msgspec.msgpack.Decoder(message).decode if _is_typed(message) else _decode_labelled
 
     def encode(self, message: Message, path: str = "") -> bytes:
-        """The message as msgpack, with its tag and the path of the nested node that it is for."""
+        """Encode a message as msgpack, with its tag and the path of the nested node that receives it."""
         try:
             payload = msgspec.msgpack.encode(message if _is_typed(type(message)) else _labelled(message))
         except (OverflowError, TypeError) as error:
@@ -101,7 +101,7 @@ class Codec:
         return msgspec.msgpack.encode(_Envelope(path, tag(type(message)), msgspec.Raw(payload)))
 
     def decode(self, data: bytes) -> tuple[str, Message]:
-        """The path and the message; ContractError if it is none, or a field does not hold what its annotation says."""
+        """Return the path and the message. Raise ContractError for malformed data or a field of the wrong type."""
         try:
             envelope = msgspec.msgpack.decode(data, type=_Envelope)
         except msgspec.MsgspecError as error:
@@ -175,27 +175,27 @@ def _is_message(annotation: object) -> TypeGuard[type[Message]]:
 def _hints(message: type[Message]) -> dict[str, object]:
     try:
         return get_type_hints(message)
-    except NameError:  # `Value` names itself, also in a module that knows it as `splitbrain.Value`
+    except NameError:  # `Value` is recursive, and its module may only know it as `splitbrain.Value`
         return get_type_hints(message, localns={"Value": Value})
 
 
 def _is_open(annotation: object) -> bool:
-    """Whether the annotation is `Message`, or the place where `Value` holds itself."""
+    """Return whether the annotation is the base class `Message`, or the recursive reference inside `Value`."""
     return annotation is Message or (isinstance(annotation, ForwardRef) and annotation.__forward_arg__ in _VALUE)
 
 
 @cache
 def _is_typed(message: type[Message]) -> bool:
     """Whether the annotations alone tell how to decode the message."""
-    found: list[object] = [message]
-    for each in found:
-        inner = _hints(each).values() if _is_message(each) else get_args(each)
-        found += [part for part in inner if part not in found]
-    return not any(map(_is_open, found))
+    annotations: list[object] = [message]
+    for annotation in annotations:
+        inner = _hints(annotation).values() if _is_message(annotation) else get_args(annotation)
+        annotations += [part for part in inner if part not in annotations]
+    return not any(map(_is_open, annotations))
 
 
 def _labelled(value: object) -> object:
-    """A value in which each message is a map from its tag to its fields."""
+    """Recursively replace each message with `{tag: fields}`, so that it can be decoded without annotations."""
     if isinstance(value, Message):
         return {tag(type(value)): _labelled(msgspec.structs.astuple(value))}
     if type(value) is tuple:
@@ -205,7 +205,7 @@ def _labelled(value: object) -> object:
 
 
 def _unlabelled(data: Any) -> Any:
-    """The inverse of `_labelled`. Only classes of messages that are loaded already can be made."""
+    """Invert `_labelled`. Only message classes that are already imported can be constructed."""
     if type(data) is list:
         return tuple(map(_unlabelled, data))
     if type(data) is not dict:
@@ -248,7 +248,7 @@ def _check_annotation(annotation: object, where: str) -> None:
     elif origin is Literal:
         arguments = tuple(type(value) for value in get_args(annotation))
     else:
-        shown = getattr(annotation, "__qualname__", None) if origin is None else None
-        raise ContractError(f"{where} is a {shown or annotation}; allowed types: {_ALLOWED}")
+        type_name = getattr(annotation, "__qualname__", None) if origin is None else None
+        raise ContractError(f"{where} is a {type_name or annotation}; allowed types: {_ALLOWED}")
     for argument in arguments:
         _check_annotation(argument, where)

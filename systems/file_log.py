@@ -6,7 +6,7 @@ The rules are those of fsync(2) and rename(2):
 - A rename is atomic: after a power cut the file has its old name or its new one.
 - A sync is a barrier (storage.py).
 
-This module does no input or output. A world reports what a program did, and builds real files from the result:
+This module does no I/O. A runtime logs a program's file operations, and builds real files from the result:
 
     disk = Disk()
     log = FileLog(NodeStorage(disk, "", sync=lambda: None))
@@ -27,7 +27,7 @@ from .node import Storage
 
 
 class Write(NamedTuple):
-    """A file has `data` at `start`, and is `size` bytes long. It stays shorter if a power cut has torn the data."""
+    """A write of `data` at offset `start`, after which the file has `size` bytes, or fewer if the write was torn."""
 
     file: int
     start: int
@@ -41,9 +41,9 @@ class Write(NamedTuple):
 
 
 class FileLog:
-    """The files of one boot. Files and directories are known by numbers, as by their inodes.
+    """A node's files during one boot. Files and directories are identified by inode-like numbers.
 
-    `tree` has the names as the program sees them. `writes` are those that the storage had at the start of the boot.
+    `tree` holds the names that the program sees. `writes` holds the writes found in storage at boot.
     """
 
     def __init__(self, storage: Storage) -> None:
@@ -55,7 +55,7 @@ class FileLog:
         self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
         """For each file or directory, the keys of the changes that its next sync makes durable."""
         self._needs: dict[str, tuple[str, ...]] = {}
-        """For each unsynced change of names, the earlier changes without which it cannot be on the disk."""
+        """For each unsynced directory update, the earlier updates that must reach the disk first."""
         self._latest: defaultdict[int, dict[str, str]] = defaultdict(dict)
         """For each directory, the key of the latest change of each name in it."""
         self._names_of: defaultdict[int, set[str]] = defaultdict(set)
@@ -76,18 +76,18 @@ class FileLog:
         return any(self._unsynced.values())
 
     def new_file(self) -> int:
-        """The number of a new file, directory or symbolic link, which has no name yet."""
+        """Allocate a number for a new, unnamed file, directory or symbolic link."""
         self._newest += 1
         return self._newest
 
     def write(self, file: int, start: int, data: bytes, size: int) -> str:
-        """The file has `data` at `start` now, and is `size` bytes long. Returns the key of this change."""
+        """Log a write of `data` at `start` that leaves the file with `size` bytes. Return the change's key."""
         key = self._put(f"{file} {start} {size}", data)
         self._unsynced[file].add(key)
         return key
 
     def name(self, *entries: Entry, after: str = "") -> str:
-        """These names change together, as in a rename, and not before the change `after`. Returns the new key."""
+        """Log an atomic update of directory entries, ordered after the change with key `after`. Return its key."""
         needs = tuple(sorted({key for key in (*self._earlier(entries), after) if key in self._needs}))
         names = Names(entries, needs)
         key = self._put("names", names)
@@ -101,9 +101,9 @@ class FileLog:
         return key
 
     def to_sync(self, number: int, *, with_path: bool = False) -> Collection[str]:
-        """A sync of this file or directory begins. Returns the keys of the changes that it makes durable.
+        """Start a sync of a file or directory, and return the keys of the changes that it makes durable.
 
-        `with_path` adds its own name, and those of the directories above it.
+        `with_path` also includes its directory entry and the entries of its ancestors.
         """
         keys = self._unsynced.pop(number, set())
         if with_path:
@@ -116,7 +116,7 @@ class FileLog:
         return keys
 
     def synced_all(self) -> None:
-        """A sync of the whole storage begins."""
+        """Record that a sync of the whole storage has started."""
         self._unsynced.clear()
         self._needs.clear()
 
@@ -135,18 +135,18 @@ class FileLog:
             if is_move and entry.number != GONE:
                 yield from (self._latest[above].get(name, "") for above, name in self.tree.path_to(entry.directory))
 
-    def _put(self, what: str, change: Names | bytes) -> str:
+    def _put(self, label: str, change: Names | bytes) -> str:
         self._changes += 1
-        key = f"{self._changes:012} {what}"
+        key = f"{self._changes:012} {label}"
         self._storage.put(key, change)
         return key
 
     def _replay(self) -> None:
         """Apply the changes that the storage has kept, in their order."""
         applied: set[str] = set()
-        for key in self._storage.keys():  # noqa: SIM118 - it is no mapping
+        for key in self._storage.keys():  # noqa: SIM118 - not a mapping
             change = self._storage.get(key)
-            count, *what = key.split()
+            count, *fields = key.split()
             self._changes = int(count)
             if isinstance(change, Names):
                 for entry in change.entries:
@@ -155,6 +155,6 @@ class FileLog:
                     applied.add(key)
                     self.tree.apply(change)
             elif isinstance(change, bytes):
-                file, start, size = map(int, what)
+                file, start, size = map(int, fields)
                 self._newest = max(self._newest, file)
                 self.writes.append(Write(file, start, change, size))

@@ -1,4 +1,4 @@
-"""The directory tree of a node, built from changes of names that a power cut may keep or lose."""
+"""A node's directory tree, built from directory updates that a power failure may keep or lose."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -15,9 +15,9 @@ LINK: Final = "link"
 
 
 class Entry(Message, frozen=True):
-    """What a name in a directory stands for from now on: the number of a file, GONE if there is none any more.
+    """A directory entry, which binds `name` to a file number, or removes it if `number` is GONE.
 
-    `kind` is FILE, DIRECTORY or LINK. `target` is where a symbolic link leads to.
+    `kind` is FILE, DIRECTORY or LINK. `target` is the target of a symbolic link.
     """
 
     directory: int
@@ -38,19 +38,18 @@ class Names(Message, frozen=True):
 
 
 class Tree:
-    """Directories by their numbers, with the numbers of the files in them by name."""
+    """Maps each directory's number to its entries, which map names to file numbers."""
 
     def __init__(self) -> None:
         self.directories: dict[int, dict[str, int]] = {ROOT: {}}
         self.targets: dict[int, str] = {}
-        """Where symbolic links lead to, by their numbers."""
+        """The target of each symbolic link, by file number."""
         self.links = Counter[int]()
-        """How many names a file has."""
+        """The link count of each file."""
         self._places: dict[int, tuple[int, str]] = {}
-        """For each directory, the directory that it is in, and its name there."""
+        """The (parent, name) of each directory."""
 
     def apply(self, names: Names) -> None:
-        """Have these entries change."""
         for entry in names.entries:
             entries = self.directories.setdefault(entry.directory, {})
             before = entries.pop(entry.name, GONE)
@@ -71,7 +70,7 @@ class Tree:
         return self.directories.get(directory, {}).get(name, GONE)
 
     def path_to(self, directory: int) -> Iterator[tuple[int, str]]:
-        """The entries that lead to a directory, each as a directory and a name in it, the innermost first."""
+        """Yield (parent, name) for each component of a directory's path, innermost first."""
         while directory in self._places:
             directory, name = self._places[directory]
             yield directory, name
@@ -87,7 +86,7 @@ class Tree:
                 yield Entry(directory, name, number, self.kind_of(number), self.targets.get(number, ""))
 
     def walk(self, directory: int = ROOT, above: str = "") -> Iterator[tuple[str, int]]:
-        """Paths below the root, and numbers: directories before what is in them. What no path leads to is left out."""
+        """Yield (path, number) for everything reachable from `directory`, with directories before their contents."""
         for name, number in self.directories[directory].items():
             path = f"{above}{name}"
             yield path, number

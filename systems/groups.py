@@ -1,4 +1,4 @@
-"""Finds the adapter that runs a server, which is that of its group if the group is a database of its own."""
+"""Finds the adapter for a server. A group may have a separate adapter, which overrides the system's."""
 
 from dataclasses import replace
 
@@ -6,20 +6,20 @@ from .database import Database, Group, Site
 
 
 def group_of(database: Database, site: Site) -> Group:
-    """The group of the server. A database without groups has one with the defaults."""
+    """Return the server's group, or a default group if none is declared."""
     return database.groups.get(site.group, Group())
 
 
 def adapter_of(database: Database, site: Site) -> tuple[Database, Site]:
-    """The adapter that starts and watches the server, and the site for it. A group's own knows no other groups."""
-    own = group_of(database, site).database
-    if not isinstance(own, Database):
+    """Return the adapter that starts and monitors the server, and its site. A group's adapter sees only its group."""
+    group_adapter = group_of(database, site).database
+    if not isinstance(group_adapter, Database):
         return database, site
-    return own, replace(site, addresses={each.name: each.address for each in site.servers(site.group)})
+    return group_adapter, replace(site, addresses={each.name: each.address for each in site.servers(site.group)})
 
 
 def clients_adapter_of(database: Database, site: Site) -> tuple[Database, Site]:
-    """The adapter whose clients ask the server, and the site for it: the group's, unless the system has clients."""
+    """Return the adapter and site for clients: the system's if it implements `connect`, otherwise the server's."""
     return (database, site) if defines(database, "connect") else adapter_of(database, site)
 
 
@@ -29,15 +29,16 @@ def defines(database: Database, method: str) -> bool:
 
 
 def tells_roles(database: Database) -> bool:
-    """Whether any of its servers says whether it leads."""
-    own = (group.database for group in database.groups.values())
-    return any(defines(each, "role") for each in (database, *own) if isinstance(each, Database))
+    """Return whether the adapter, or any group's adapter, implements `role`."""
+    group_adapters = (group.database for group in database.groups.values())
+    return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Database))
 
 
 def is_application(database: Database, failover: object) -> bool:
-    """Whether the system is made of services, and not of replicas that take over from each other.
+    """Return whether the system consists of services, rather than of replicas that fail over.
 
-    Its groups have fixed sizes. And it has checks, or else a service with only one server, and no failovers.
+    All groups must have fixed sizes. In addition, the adapter must either define `checks`, or have several groups
+    including a single-server one, with no failover and no `role`.
     """
     sizes = [group.servers for group in database.groups.values()]
     has_lone_service = len(sizes) > 1 and 1 in sizes and not failover and not defines(database, "role")

@@ -1,4 +1,4 @@
-"""A key-value service on any replicated state machine: the store, the server's side towards clients, and the client."""
+"""A key-value service for any replication protocol: the store, the client-facing server, and the client."""
 
 from collections.abc import Sequence
 from typing import TypeAlias
@@ -10,23 +10,23 @@ from .node import ClientNode, Context, Message, Node
 from .replicated import Replica, Scalar
 
 RETRY_INTERVAL = 100_000_000
-"""How long a client waits for an answer before it asks the next server (nanoseconds)."""
+"""How long a client waits for a response before it tries the next server (nanoseconds)."""
 
 LOG = "log"
 """The name of the nested node that replicates the store."""
 
 Command: TypeAlias = tuple[str, int, str, Scalar, Scalar, Scalar]
-"""Client, number of its request, f, key, value, expected value."""
+"""(client, request number, f, key, value, expected value)"""
 
 Output: TypeAlias = Scalar | tuple[Scalar, ...]
-"""What a request may be answered with. Operations on one key give a scalar, those on several what they found."""
+"""The result of a request: a scalar for one key, or a tuple for several keys."""
 
 Snapshot: TypeAlias = tuple[tuple[tuple[Scalar, Scalar], ...], tuple[tuple[str, int, Output], ...]]
 """The values by key, and the last reply to each client."""
 
 
 class Request(Message):
-    """Do `f` on `key`, at most once. `number` grows with every operation of a client."""
+    """A request to execute `f` on `key` at most once. `number` increases with each of a client's operations."""
 
     number: int
     f: str
@@ -36,24 +36,24 @@ class Request(Message):
 
 
 class Reply(Message):
-    """The request took effect, and gave `output`."""
+    """The result of an executed request."""
 
     number: int
     output: Output
 
 
 class NotLeader(Message):
-    """The request came to a server that does not lead, and was not looked at. `leader` is who may."""
+    """Rejects a request without executing it. `leader` is the server that the sender believes to be the leader."""
 
     number: int
     leader: str | None
 
 
 class Store:
-    """Values by key, and the duplicate table: the reply to the newest request of each client.
+    """The values by key, and the duplicate table, which holds the reply to each client's latest request.
 
-    Clients have one request open at a time, and number them upwards, so that one reply for each is enough to carry out
-    every request at most once.
+    A client has one pending request at a time, with increasing numbers, so one reply per client is enough for
+    at-most-once execution.
     """
 
     def __init__(self) -> None:
@@ -61,12 +61,12 @@ class Store:
         self.replies: dict[str, Reply] = {}
 
     def newest(self, client: str) -> int:
-        """The number of the newest request of the client that was carried out, -1 if there is none."""
+        """Return the number of the client's latest executed request, or -1."""
         reply = self.replies.get(client)
         return -1 if reply is None else reply.number
 
     def apply(self, command: Command) -> Output:
-        """Carry out the command, unless it was carried out before or its client has gone on to a newer one."""
+        """Execute the command unless it is a duplicate or outdated. Return the client's latest output."""
         client, number, f, key, value, expected = command
         reply = self.replies.get(client)
         if reply is None or reply.number < number:
@@ -102,14 +102,14 @@ class Store:
         return tuple(self.data.items()), replies
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Take over a snapshot, and forget the rest."""
+        """Replace the state with the snapshot."""
         data, replies = snapshot
         self.data = dict(data)
         self.replies = {client: Reply(number, output) for client, number, output in replies}
 
 
 class KeyValueServer(Node):
-    """The server's side towards the clients. Subclasses set `replica`, nested under the name LOG."""
+    """The client-facing part of a server. Subclasses set `replica`, and nest it under the name LOG."""
 
     replica: Replica
 
@@ -125,11 +125,11 @@ class KeyValueServer(Node):
             ctx.send(src, NotLeader(msg.number, self.replica.leader))
 
     def agree(self, ctx: Context, command: Command) -> bool:
-        """Have the command agreed on, and its client answered. False if this server does not lead."""
+        """Propose the command, to which `applied` later responds. Return False if this server is not the leader."""
         return self.replica.propose(ctx.sub(LOG), command)
 
     def applied(self, ctx: Context, command: Command, output: Scalar) -> None:
-        """Have the leader answer the client, unless it has gone on to a newer request."""
+        """As the leader, respond to the client, unless a newer request has replaced this one."""
         if self.replica.leader == ctx.id:
             client, number, *_ = command
             reply = self.store.replies[client]
@@ -138,7 +138,7 @@ class KeyValueServer(Node):
 
 
 class KeyValueClient(ClientNode):
-    """Asks the server that it takes for the leader until it is answered, and the next one if that takes too long."""
+    """Sends requests to the presumed leader, follows redirects, and tries the next server after a timeout."""
 
     def __init__(self, servers: Sequence[str]) -> None:
         self.servers = tuple(servers)
@@ -158,8 +158,8 @@ class KeyValueClient(ClientNode):
             self.op = self.request = None
 
     def on_NotLeader(self, ctx: Context, src: str, msg: NotLeader) -> None:
-        asked = self.request is not None and self.request.number == msg.number and src == self.server
-        if asked and msg.leader is not None and msg.leader != src:
+        is_current = self.request is not None and self.request.number == msg.number and src == self.server
+        if is_current and msg.leader is not None and msg.leader != src:
             self.server = msg.leader
             self.ask(ctx)
 
@@ -168,19 +168,18 @@ class KeyValueClient(ClientNode):
         self.ask(ctx)
 
     def ask(self, ctx: Context) -> None:
-        """Send the open request, if there is one, and ask again if no answer comes in time."""
+        """Send the pending request, if any, and set the retry timer."""
         if self.request is not None:
             ctx.send(self.server, self.request)
             ctx.set_timer("retry", RETRY_INTERVAL)
 
 
 def command_of(client: str, request: Request) -> Command:
-    """The request as a command of the store."""
     return client, request.number, request.f, request.key, request.value, request.expected
 
 
 def request_of(op: Invocation) -> Request:
-    """The operation as a message: a compare-and-set has the input (expected, new), all others one value or none."""
+    """Convert an operation to a request. The input is (expected, new) for `cas`, and otherwise one value or None."""
     if op.f == "cas":
         assert isinstance(op.input, tuple)
         expected, new = op.input
@@ -189,7 +188,7 @@ def request_of(op: Invocation) -> Request:
 
 
 def scalar(value: Value) -> Scalar:
-    """The value itself. Raises TypeError if it is not a scalar, which the store does not take."""
+    """Return the value unchanged. Raise TypeError if it is not a scalar."""
     if isinstance(value, tuple):
         raise TypeError(f"the store takes scalars only, not {value!r}")
     return value

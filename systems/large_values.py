@@ -1,9 +1,9 @@
-"""The option `values=large`: servers get strings of 100 kB in place of numbers, so that their files fill quickly.
+"""The option `values=large`: servers get 100 kB strings instead of numbers, so that their files fill quickly.
 
     the history has    write x 7                          read x → 7
     the adapter gets   write x "7 f0a9c1…" (100 kB)       read x → "7 f0a9c1…"
 
-The padding follows from the number, and cannot be compressed much. So a value that was torn or mixed shows too.
+The padding is derived from the number, so torn or mixed values are detected. It compresses poorly.
 """
 
 from hashlib import shake_128
@@ -17,7 +17,7 @@ from splitbrain.histories.operation import Value
 OPTION: Final = "values"
 SIZES: Final = ("small", "large")
 WORKLOADS: Final = ("register", "readers", "read_write")
-"""The workloads whose values mean nothing to a server."""
+"""The workloads whose values are opaque to the server."""
 LENGTH: Final = 100_000
 QUOTED: Final = 20
 """The number of characters that the history keeps of a damaged value."""
@@ -28,7 +28,7 @@ def with_large_values(op: Invocation) -> Invocation:
 
 
 def small_value(output: Value) -> Value:
-    """The number for which an answer stands. A damaged value becomes a short string that nobody has written."""
+    """Convert a padded value back to its number. A damaged value becomes a short string that was never written."""
     if not isinstance(output, str):
         return output
     number = output[:QUOTED].partition(" ")[0]

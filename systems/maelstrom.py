@@ -24,11 +24,11 @@ WORKLOADS: Final[Mapping[str, str]] = {
     "txn-list-append": "txn_list_append",
     "txn-rw-register": "txn_rw_register",
 }
-"""Maelstrom's names of workloads, and ours."""
+"""Maps Maelstrom's workload names to Splitbrain's."""
 
 
 class Times(tuple[str, ...]):
-    """The values of a setting that is a length of time: the default, some others, and any like them."""
+    """The values of a duration option. It lists the default and examples, but accepts any duration in ms or s."""
 
     __slots__ = ()
 
@@ -37,7 +37,7 @@ class Times(tuple[str, ...]):
 
 
 class Shares(tuple[str, ...]):
-    """The values of a setting that is a part of something: the default, some others, and any number from 0 to 1."""
+    """The values of a fraction option. It lists the default and examples, but accepts 0 to 1 and `total`."""
 
     __slots__ = ()
 
@@ -46,7 +46,7 @@ class Shares(tuple[str, ...]):
 
 
 class Counts(tuple[str, ...]):
-    """The values of a setting that is a number of things: the default, some others, and any whole number above 0."""
+    """The values of a count option. It lists the default and examples, but accepts any positive integer."""
 
     __slots__ = ()
 
@@ -63,23 +63,27 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "startup": Times(("30s", "10s", "120s")),
     "flood": Counts(("10000", "100000")),
 }
-"""What may be chosen, the default first. `consistency` is what transactions are judged by, `settle` the time between
-the last fault and the last reads, `startup` the time to answer `init`. None is shorter than Maelstrom's.
-`flood` is how many messages a node may send in a second of virtual time."""
+"""The allowed values of each option, with the default first.
+
+- `consistency`: the level that transactions are checked against.
+- `settle`: the time between the last fault and the final reads.
+- `startup`: the time limit for responding to `init`. Neither time defaults to less than in Maelstrom.
+- `flood`: the maximum number of messages that a node may send per second of virtual time.
+"""
 
 
 def nanoseconds(time: str) -> int:
-    """A length of time in `ms` or `s`."""
+    """Convert a duration such as `100ms` or `1.5s` to nanoseconds."""
     return round(float(time.removesuffix("s").removesuffix("m")) * (SECOND // 1000 if time.endswith("ms") else SECOND))
 
 
 def settle(options: Iterable[tuple[str, str]]) -> int:
-    """The time between the last fault and the last reads that these options give (nanoseconds)."""
+    """Return the time between the last fault and the final reads, in nanoseconds."""
     return nanoseconds(dict(options).get("settle", OPTIONS["settle"][0]))
 
 
 def own_name(system: str, workload: str) -> str:
-    """What a workload is called here, whether it is named so or as Maelstrom names it."""
+    """Return Splitbrain's name for a workload. Maelstrom systems also accept Maelstrom's names."""
     return WORKLOADS.get(workload.replace("_", "-"), workload) if speaks(system) else workload
 
 
@@ -89,18 +93,17 @@ def names_of(servers: int) -> tuple[str, ...]:
 
 
 def impatient(workload: str | None) -> Mapping[str, int]:
-    """The time within which a request must be answered, where that is not the same as in other workloads: whoever waits
-    for a register asks nothing else meanwhile."""
+    """Return a shorter timeout for `lin-kv`, where a waiting client sends no other requests. Otherwise return {}."""
     return {"timeout": SECOND} if workload in ("lin-kv", "lin_kv") else {}
 
 
 def speaks(system: str) -> bool:
-    """Whether the servers of the system of that name are such programs."""
+    """Return whether the named system speaks Maelstrom's protocol."""
     return system.replace("-", "_") in SYSTEMS
 
 
 def deploy(servers: int, bug: str | None) -> Deployment:
-    """Servers into which the bench cannot look."""
+    """Return a deployment of placeholder nodes, because the servers are external programs."""
     names = names_of(servers)
     return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)
 

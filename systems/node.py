@@ -1,9 +1,9 @@
-"""The node contract: what a system under test is written against, in every world.
+"""The node contract: the interface that a Python protocol is written against, in every mode.
 
-A node is a single-threaded state machine. The world calls `start` at every boot, `on_<Message>` for each message,
+A node is a single-threaded state machine. The runtime calls `start` at every boot, `on_<Message>` for each message,
 `on_timer_<name>` for each due timer and, on client nodes, `on_invoke` for each operation. A handler runs to its end
-before the next one begins, and the only way out of it is its `ctx`: no threads, sockets, wall clock or randomness of
-its own. State is plain picklable attributes; `ctx` is never kept in them.
+before the next one begins, and does all I/O through `ctx`. It must not use threads, sockets, the wall clock or other
+sources of randomness. State consists of picklable attributes, which must never hold `ctx`.
 
     class Ping(Message):
         n: int

@@ -1,6 +1,6 @@
-"""A client that is pinned to one server, and repeats each request until it is answered.
+"""A client that is pinned to one server, and retries each request until it gets a response.
 
-This module must keep its name, because the delays of recorded runs are drawn from the full names of its messages.
+This module must keep its name, because the full names of its messages seed the delays of recorded runs.
 """
 
 from typing import Final, cast
@@ -11,11 +11,11 @@ from .node import ClientNode, Context, Message
 from .replicated import Data
 
 RETRY_INTERVAL: Final = 200_000_000
-"""How long a client waits for an answer before it asks again (nanoseconds)."""
+"""How long a client waits for a response before it retries (nanoseconds)."""
 
 
 class Ask(Message):
-    """Do `f`. `number` grows with every operation of a client; repetitions have the same."""
+    """A client request. `number` increases with each operation, and stays the same for retries."""
 
     number: int
     f: str
@@ -24,14 +24,14 @@ class Ask(Message):
 
 
 class Answer(Message):
-    """The operation was carried out, and gave `output`."""
+    """The result of a request."""
 
     number: int
     output: Data
 
 
 class Client(ClientNode):
-    """Goes to the same server always. An operation whose input is the name of a server goes to that one."""
+    """Always uses the same server, unless an operation's input names another server."""
 
     def __init__(self, servers: tuple[str, ...]) -> None:
         self.servers = servers

@@ -1,14 +1,14 @@
-"""Named streams of randomness: one seed, many independent sources that never disturb each other."""
+"""Independent, named random streams derived from one seed."""
 
 import hashlib
 import random
 
 
 def stream(seed: int, *names: str) -> random.Random:
-    """The source of randomness called `names` under `seed`, such as `stream(7, "workload", "c0")`.
+    """Return the random stream for a seed and names, as in `stream(7, "workload", "c0")`.
 
-    The same arguments give the same draws in every process, whatever its hash seed; drawing from one stream never
-    changes another.
+    The same arguments produce the same sequence in every process, regardless of its hash seed. Drawing from one stream
+    never affects another.
     """
     return random.Random(derive(seed, *names))
 

@@ -1,6 +1,6 @@
-"""A replicated state machine in three parts, whatever protocol keeps the replicas in step.
+"""The three interfaces of a replicated state machine, independent of the consensus protocol.
 
-A *state machine* carries out commands. A *replica* is a nested node that agrees with its peers on one order of commands
+A *state machine* executes commands. A *replica* is a nested node that agrees with its peers on one order of commands
 and applies them to its copy of the machine. A *service* is the node around both, the one that clients talk to: it
 proposes commands, and is told by its replica when they have been applied.
 
@@ -32,24 +32,24 @@ _Five: TypeAlias = Scalar | tuple[_Four, ...]
 _Six: TypeAlias = Scalar | tuple[_Five, ...]
 
 Data: TypeAlias = Scalar | tuple[_Six, ...]
-"""What commands, outputs and snapshots are made of: scalars, and tuples of tuples of them, up to seven deep.
+"""The type of commands, outputs and snapshots: scalars, or tuples nested up to seven levels deep.
 
-Protocols carry it without looking inside. It is spelled out because messages cannot be of a recursive type.
+It is opaque to protocols. The levels are spelled out because a message field cannot use a recursive alias.
 """
 
 
 class StateMachine(Protocol):
-    """What is replicated. The same commands in the same order give the same outputs and the same state everywhere.
+    """A deterministic state machine: the same commands in the same order produce the same outputs and state.
 
-    Commands and snapshots are `Data`; a machine says in its annotations of what form its own are.
+    Commands and snapshots are `Data`. An implementation narrows their types in its annotations.
     """
 
     def apply(self, command: Any) -> Data:
-        """Carry out the command and return its output."""
+        """Execute the command and return its output."""
         ...
 
     def snapshot(self) -> Data:
-        """The whole state, what is remembered against duplicates included."""
+        """Return the complete state, including the duplicate table."""
         ...
 
     def restore(self, snapshot: Any) -> None:
@@ -58,28 +58,28 @@ class StateMachine(Protocol):
 
 
 class Service(Protocol):
-    """The node around a replica."""
+    """The node that contains a replica."""
 
     def applied(self, ctx: Context, command: Any, output: Any) -> None:
-        """The replica has applied a command, which is thereby final; called at every replica, in the agreed order.
+        """Handle a committed command after it is applied. Called on every replica, in log order.
 
-        `ctx` is the service's own context. Commands that a replica takes over in a snapshot are not reported.
+        `ctx` is the service's context. Commands that arrive as part of a snapshot are not reported.
         """
         ...
 
 
 class Replica(Protocol):
-    """What a service may ask of its replica. `ctx` is always the context of the nested node, `ctx.sub(name)`."""
+    """A service's interface to its replica. `ctx` is always the nested node's context, `ctx.sub(name)`."""
 
     def propose(self, ctx: Context, command: Data) -> bool:
-        """Have the command agreed on. False if this replica does not lead: nothing was done.
+        """Propose a command. Return False without proposing it if this replica is not the leader.
 
-        True promises nothing: the command may be lost with the leader, and must then be proposed again, so that
-        commands carry what tells duplicates apart. One that is being agreed on already is not proposed twice.
+        True does not guarantee a commit. The command may be lost in a leader change and must then be proposed again, so
+        commands need an ID for deduplication. A command that is already in progress is not proposed twice.
         """
         ...
 
     @property
     def leader(self) -> str | None:
-        """Who leads, as far as this replica knows."""
+        """The current leader, as far as this replica knows."""
         ...

@@ -11,10 +11,12 @@ _NUMBER = re.compile(r"\d+")
 
 
 class Disk:
-    """One node's store. Writes are visible at once, in order, and durable once a sync of them has finished.
+    """One node's store. Writes are visible immediately, and durable once a sync that covers them has finished.
 
-    A sync is a barrier. The simulator lets a program go on while its sync is still running, but a real program waits.
-    So a write that follows a sync survives a kill only together with all that the sync makes durable.
+    Writes are numbered in order. A sync is identified by its *mark*, its position in that sequence.
+
+    A sync is a barrier. The simulator lets a program continue during a sync, but a real program would wait. A write
+    that follows a sync therefore survives a kill only if all writes covered by that sync survive too.
     """
 
     def __init__(self) -> None:
@@ -23,7 +25,7 @@ class Disk:
         self._unsynced: dict[int, tuple[str, object]] = {}
         """Writes by their numbers, in order."""
         self._last = 0
-        """The number of the last write, or of the last mark of a sync of some keys."""
+        """The latest sequence number, of a write or of a sync's mark."""
         self._syncs: dict[int, Collection[str] | None] = {}
         """The unfinished syncs by their marks, in order, each with the keys that it makes durable (None: all)."""
 
@@ -32,7 +34,7 @@ class Disk:
         return f"<Disk: {sorted(self._durable.items())}, then {[*self._unsynced.values()]}>"
 
     def copy(self) -> "Disk":
-        """A disk with the same content, which can be changed without changing this one."""
+        """Return an independent copy."""
         other = Disk()
         other.visible, other._durable, other._last = dict(self.visible), dict(self._durable), self._last
         other._unsynced, other._syncs = dict(self._unsynced), dict(self._syncs)
@@ -44,7 +46,6 @@ class Disk:
         return self._last
 
     def put(self, key: str, value: object) -> None:
-        """Write a value."""
         self.visible[key] = value
         self._last += 1
         self._unsynced[self._last] = key, value
@@ -56,12 +57,12 @@ class Disk:
         self._unsynced[self._last] = key, _DELETED
 
     def mark(self, keys: Collection[str] | None = None) -> int:
-        """The point in the sequence of writes that a sync begun now makes durable, of these keys or of all.
+        """Start a sync of `keys`, or of all keys, and return its mark.
 
-        Syncs finish in the order in which they began.
+        Syncs must finish in the order in which they started.
         """
         if keys is not None or self._syncs.get(self._last) is not None:
-            self._last += 1  # each sync that is for some keys only has a mark of its own
+            self._last += 1  # a partial sync never shares its mark with another sync
         self._syncs[self._last] = keys
         return self._last
 
@@ -74,11 +75,11 @@ class Disk:
         return [self._unsynced[number][0] for number in self._covered(mark, self._syncs.get(mark))]
 
     def changes_after(self, write: int) -> list[tuple[str, object]]:
-        """The unsynced writes after the one with this number, in order, as `kind_of_write` takes them."""
+        """Return the (key, value) of each unsynced write after sequence number `write`, in order."""
         return [change for number, change in self._unsynced.items() if number > write]
 
     def finish(self, mark: int) -> None:
-        """A sync is done: the writes before its mark are durable."""
+        """Complete a sync, which makes the writes that it covers durable."""
         keys = self._syncs.pop(mark, None)
         if keys is None and mark == self._last:
             self._apply(self._unsynced.values())
@@ -95,15 +96,16 @@ class Disk:
         return len(self._unsynced)
 
     def crash(self, keep_prefix: int) -> None:
-        """A kill: of the unsynced writes only the first `keep_prefix` are kept."""
+        """Simulate a kill that keeps only the first `keep_prefix` unsynced writes."""
         self.crash_keeping([number < keep_prefix for number in range(len(self._unsynced))])
 
     def crash_keeping(self, kept: Sequence[bool], torn: float | None = None) -> None:
-        """A kill that keeps any of the unsynced writes, in their order: those for which `kept` is true.
+        """Simulate a kill that keeps a subset of the unsynced writes. `kept` has one flag per write, in order.
 
-        The syncs that began before the last of them have finished, so their writes are kept too.
-        Of the last one kept only the first part is written if `torn` is given, as a fraction of its length: of a text,
-        bytes or a tuple; any other value is as it was before.
+        Syncs that started before the last kept write count as finished, so their writes are kept too.
+
+        With `torn`, the last kept write is truncated to that fraction of its length if it is a str, bytes or tuple. A
+        torn write of any other type is lost.
         """
         chosen = {number for number, is_kept in zip(self._unsynced, kept, strict=True) if is_kept}
         last = max(chosen, default=0)
@@ -134,9 +136,9 @@ class Disk:
 
 
 class NodeStorage:
-    """What a handler sees of its disk (systems/node.py: Storage); keys of a nested node are kept under its prefix.
+    """A handler's view of its disk (`Storage` in node.py). A nested node's keys are stored under its prefix.
 
-    `sync` is what the world does when the handler asks for one.
+    The runtime provides the `sync` callback.
     """
 
     __slots__ = ("_disk", "_prefix", "sync")
@@ -151,7 +153,7 @@ class NodeStorage:
         return self._disk.visible.get(self._prefix + key, default)
 
     def put(self, key: str, value: object) -> None:
-        """Write a value: one that a message field might have."""
+        """Write a value, which must be valid as a message field."""
         if not isinstance(value, Message):
             check_value(value, f"the value stored under {key!r}")
         self._disk.put(self._prefix + key, value)
@@ -168,10 +170,10 @@ class NodeStorage:
 
 
 def kind_of_write(key: str, value: object) -> str:
-    """A write in words that similar writes share, such as `put log/#` or `delete log/#`."""
+    """Return a label that similar writes share, such as `put log/#` or `delete log/#`."""
     return f"{'delete' if value is _DELETED else 'put'} {without_numbers(key)}"
 
 
 def without_numbers(name: str) -> str:
-    """The name of a key or a file, with `#` for each number in it."""
+    """Replace each number in a key or file name with `#`."""
     return _NUMBER.sub("#", name)

@@ -1,6 +1,6 @@
-"""The commands and states of the store in key_value.py in words, for the sentences of invariants.
+"""Formats the commands and states of the store in key_value.py for invariant messages.
 
-Details stand in brackets, because campaigns leave these out when they group failures.
+Details go in parentheses, because campaigns ignore those when they group failures.
 """
 
 from collections.abc import Mapping
@@ -18,8 +18,8 @@ def command_in_words(command: Data) -> str:
         case (client, number, "cas", key, value, expected):
             return f"{client}'s request {number} (cas {key} from {dumps(expected)} to {dumps(value)})"
         case (client, number, f, key, value, _):
-            given = "" if value is None else f" {'+' if f == 'append' else '='} {dumps(value)}"
-            return f"{client}'s request {number} ({f} {key}{given})"
+            operand = "" if value is None else f" {'+' if f == 'append' else '='} {dumps(value)}"
+            return f"{client}'s request {number} ({f} {key}{operand})"
     return dumps(command)
 
 

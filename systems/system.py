@@ -21,11 +21,11 @@ TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
 """The workloads of a system that runs `txn` operations on lists and registers."""
 
 Draw: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
-"""Draws the input of an administrative operation, given the servers that are up; None: there is nothing to do now."""
+"""Generates an administrative operation's input from the running servers, or None to skip the operation."""
 
 
 Share: TypeAlias = int | Callable[[int], int]
-"""How many of a group: a number, or what gives it from how many there are, such as `minority`."""
+"""A number of servers, or a function of the group's size such as `minority`."""
 
 
 def everyone(servers: int) -> int:
@@ -44,7 +44,7 @@ def one_of_many(servers: int) -> int:
 
 
 def one_or_minority(servers: int) -> int:
-    """A minority, but one at least: where nobody is served without it, and all is well once it is back."""
+    """A minority, but at least one server. For systems that may be unavailable until that server returns."""
     return max(1, minority(servers))
 
 
@@ -183,15 +183,15 @@ class FaultModel:
     last_partition: bool = False
 
     def __post_init__(self) -> None:
-        """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""
+        """Convert durations to nanoseconds. Raise UsageError for invalid groups or durations."""
         groups: Any = self.groups
         if not isinstance(groups, Mapping) or not all(isinstance(each, Tolerance) for each in groups.values()):
             raise UsageError(
                 "FaultModel.groups must map group names to tolerances, as in {'server': Tolerance(kill=1)}"
             )
         for name in ("liveness", "interval", "repair", "failover"):
-            if isinstance(given := getattr(self, name), str | timedelta):
-                object.__setattr__(self, name, length_of(name, given))
+            if isinstance(duration := getattr(self, name), str | timedelta):
+                object.__setattr__(self, name, length_of(name, duration))
         if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
             raise UsageError(f'liveness is {self.liveness!r}: expected a duration with a unit, such as "5s", or None')
         if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _SHORTEST):
@@ -206,12 +206,12 @@ class FaultModel:
     def among(self, groups: Mapping[str, str]) -> "FaultModel":
         """This fault model for given servers, with their groups by name: every tolerance then holds plain numbers."""
         sizes = Counter(groups.values())
-        return replace(self, groups={group: its.among(sizes[group]) for group, its in self.groups.items()})
+        return replace(self, groups={group: tolerance.among(sizes[group]) for group, tolerance in self.groups.items()})
 
 
 _ONLY_CUTS: Final = Tolerance()
 _SHORTEST: Final = 1_000_000
-"""Nanoseconds: whoever promises an answer in less means another unit."""
+"""The minimum `liveness` and `failover` (nanoseconds). A smaller value suggests a mistaken unit."""
 
 
 @dataclass(frozen=True)
@@ -223,8 +223,11 @@ class Remarks:
 
 
 class Platform(Protocol):
-    """What nodes run on that are whole programs (systems/services). It takes the place of the guard that keeps other
-    nodes to their ctx: a simulation enters it before nodes run, and leaves it after."""
+    """The simulated runtime for nodes that are whole programs (systems/services).
+
+    It replaces the guard that restricts ordinary nodes to their `ctx`. A simulation enters it before nodes run, and
+    exits it afterward.
+    """
 
     def __enter__(self) -> object: ...
     def __exit__(self, *error: object) -> None: ...
@@ -234,31 +237,31 @@ class Platform(Protocol):
         ...
 
     def fix_task_order(self) -> None:
-        """Never hold a server up, so that it finishes with each message before it takes the next."""
+        """Disable task delays, so that a server finishes each message before it takes the next."""
         ...
 
     def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
-        """Learn which operations change nothing. These fail, also where nobody knows whether they have happened."""
+        """Set the test for read-only operations, which get the outcome `fail` instead of an unknown one."""
         ...
 
     def killed(self, node: Node, context: Context, fault: str) -> None:
-        """Say by `context` what the machine of a node says that a fault of this family has just killed."""
+        """Use `context` to send the messages that a node's host emits after a kill by the fault type `fault`."""
         ...
 
     def memory(self, node: Node) -> Mapping[str, object]:
-        """What a node remembers, by name, for reports: changes of it are told."""
+        """Return a node's variables by name, so that reports can show their changes."""
         ...
 
     def kind_of_write(self, key: str, value: object) -> str:
-        """A write to a node's storage, in words that similar writes share."""
+        """Return a label that similar writes to a node's storage share."""
         ...
 
     def unheard(self, message: Message) -> Message | None:
-        """What the machine of a node that is down answers to a message, None for nothing."""
+        """Return the host's response to a message for a node that is down, or None."""
         ...
 
     def close(self, nodes: Iterable[Node]) -> Remarks:
-        """The run is over, in which these nodes were up at last."""
+        """End the run and return its observations. `nodes` are the nodes that are still up."""
         ...
 
 
@@ -400,11 +403,17 @@ class System:
 
     def __post_init__(self) -> None:
         """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
-        given: Any = self.workloads
-        workloads = (given,) if isinstance(given, str) else tuple(given) if isinstance(given, Iterable) else (given,)
+        argument: Any = self.workloads
+        workloads = (
+            (argument,)
+            if isinstance(argument, str)
+            else tuple(argument)
+            if isinstance(argument, Iterable)
+            else (argument,)
+        )
         if not all(isinstance(each, str) for each in workloads):
             raise argument_error(
-                "`workloads` must be names, such as 'register', or 'my_module:workload' for your own", given
+                "`workloads` must be names, such as 'register', or 'my_module:workload' for your own", argument
             )
         object.__setattr__(self, "workloads", workloads)
         declared: dict[str, Any] = dict(self.options or {})
@@ -428,5 +437,4 @@ class System:
         return level_named(self.isolation[chosen])
 
     def __repr__(self) -> str:
-        """Its name and summary in a line."""
         return f"<System: {self.name}, {self.summary}>"

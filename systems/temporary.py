@@ -1,7 +1,7 @@
-"""The place of this user's temporary directories.
+"""Per-user temporary directories.
 
-A process holds a lock on each directory that it uses, so that `splitbrain clean` can find unused directories. Numbers
-of processes cannot tell that: a container with the same temporary directory does not see them.
+A process locks each directory that it uses, so that `splitbrain clean` can find unused ones. Process IDs are not
+enough, because a container may share the temporary directory without seeing the same processes.
 """
 
 import os
@@ -15,23 +15,23 @@ from typing import Final
 from splitbrain.errors import RunDirectoryError, WorldError
 
 MARKER: Final = ".splitbrain"
-"""A file that shows whether somebody has emptied a directory."""
+"""A marker file, whose absence shows that the directory was emptied."""
 
 
 class TemporaryDirectory:
-    """A new directory of this process, whose number begins the name. Raises RunDirectoryError if it cannot be made."""
+    """A new, locked directory whose name starts with the process ID. Raises RunDirectoryError if creation fails."""
 
     def __init__(self) -> None:
         try:
-            with _locked(root(), shared=True) as place:  # `abandoned` must not see it before it has its lock
-                self.path = Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=place)).resolve()
+            with _locked(root(), shared=True) as parent:  # `abandoned` must not see it before it has its lock
+                self.path = Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=parent)).resolve()
                 self._lock: int | None = _lock(self.path, shared=False)
             (self.path / MARKER).touch()
         except OSError as error:
             raise RunDirectoryError(f"{error.filename or root()}: cannot be created: {error.strerror}") from None
 
     def close(self) -> None:
-        """Remove it. Raises WorldError if it was not usable to the end: then its servers have failed without fault."""
+        """Remove the directory. Raise WorldError if it became unusable, which makes servers fail spuriously."""
         damage = "" if self._lock is None else self._damage()
         self.remove()
         if damage:
@@ -41,7 +41,7 @@ class TemporaryDirectory:
             )
 
     def remove(self) -> None:
-        """Remove it, in whatever state it is."""
+        """Remove the directory without checking it, and release the lock."""
         shutil.rmtree(self.path, ignore_errors=True)
         if self._lock is not None:
             os.close(self._lock)
@@ -60,12 +60,12 @@ class TemporaryDirectory:
 
 def abandoned() -> list[Path]:
     """The directories on which no process holds a lock."""
-    with _locked(root(), shared=False) as place:
-        return [path for path in sorted(place.iterdir()) if path.name.partition("-")[0].isdecimal() and _is_free(path)]
+    with _locked(root(), shared=False) as parent:
+        return [path for path in sorted(parent.iterdir()) if path.name.partition("-")[0].isdecimal() and _is_free(path)]
 
 
 def root() -> Path:
-    """The directory around them. Raises RunDirectoryError if somebody else owns the place."""
+    """Create and return the parent of all temporary directories. Raise RunDirectoryError if another user owns it."""
     user = os.getuid() if hasattr(os, "getuid") else 0
     path = Path(tempfile.gettempdir()) / f"splitbrain-{user}"
     try:
