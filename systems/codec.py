@@ -109,7 +109,8 @@ class Codec:
         try:
             return envelope.path, self._decoders[envelope.tag](envelope.payload)
         except KeyError:
-            raise ContractError(f"no node handles {envelope.tag}: add the method on_{envelope.tag}") from None
+            class_name = envelope.tag.rpartition(".")[2]
+            raise ContractError(f"no node handles {envelope.tag}: add the method on_{class_name}") from None
         except msgspec.MsgspecError as error:
             raise ContractError(
                 f"a {envelope.tag} was sent whose fields do not have their declared types: {error}"

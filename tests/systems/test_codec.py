@@ -74,7 +74,7 @@ def test_messages_come_back_equal(message: Message) -> None:
 
 def test_a_message_that_nobody_handles_cannot_be_decoded() -> None:
     codec = Codec([Base])
-    with pytest.raises(ContractError, match=r"no node handles .*\.Batch"):
+    with pytest.raises(ContractError, match=r"no node handles .*\.Batch: add the method on_Batch$"):
         codec.decode(codec.encode(Batch(())))
 
 
