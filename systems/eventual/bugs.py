@@ -244,7 +244,7 @@ LWW = dict(
         bug(
             "one-way",
             Nodes(OneWay),
-            "Anti-entropy runs in one direction only, so the last server never receives the other servers' values "
+            "Anti-entropy runs in one direction only, so the first server never receives the other servers' values "
             "(Demers 1987).",
         ),
         bug(
