@@ -15,17 +15,19 @@ from .run import RunResult
 
 
 def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Callable[[str], None]) -> RunResult:
-    """A failure on the stored date is always returned as it is."""
-    present = usual_date()
-    if SEEDED in (test.date, present) or test.date >= present:
+    """Run the test, and retry on the current date if it cannot start or serve. A failure is never retried."""
+    current_date = usual_date()
+    if SEEDED in (test.date, current_date) or test.date >= current_date:
         return run(test)
     try:
         result = run(test)
     except (ContractError, UsageError):
         problem = "the system did not start"
     else:
-        if result.found_by or result.was_stopped or not result.record.tested or result.record.tested.succeeded:
+        tested = result.record.tested
+        nothing_succeeded = tested and not tested.succeeded
+        if result.found_by or result.was_stopped or not nothing_succeeded:
             return result
         problem = "no operation succeeded"
-    note(f"{problem} on the stored date {test.date}; trying {present}, in case a certificate was renewed")
-    return run(replace(test, date=present))
+    note(f"{problem} on the stored date {test.date}; trying {current_date}, in case a certificate was renewed")
+    return run(replace(test, date=current_date))

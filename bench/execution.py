@@ -1,4 +1,4 @@
-"""Plays a prepared test in its world, and collects all that the judges need."""
+"""Steps 2 and 3 of a run: executes a prepared test in its runtime, and collects the input of the checks."""
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
@@ -33,12 +33,16 @@ from .storage.run_directory import CAPTURE, DATA
 
 @dataclass(frozen=True)
 class Timing:
-    """The times that a test with fixed requests needs to repeat a run, and that the history lacks (nanoseconds).
+    """The data beyond the history that is needed to reproduce a run with fixed requests. Times are in nanoseconds.
 
-    `due_at` is when each fault was injected or armed, by its number. `requested` is when each operation was given to
-    its client, if the history has the client's own times. `first_final` is the number of the first final request.
-    `chosen` are the faults that an aimed run or a walk has chosen, or all faults of a run that has drawn stalls.
-    `timeouts` and `undone_at` are those of `RunnerSummary`. `aimed_at` are the servers that each fault has chosen.
+    Attributes:
+        due_at: When each fault was injected or armed, by unit.
+        requested: When each operation was assigned to its client, if the history has the clients' own times.
+        first_final: The number of the first final request.
+        chosen: The faults that a crash-point or churn run chose, or all faults of a run with random stalls.
+        timeouts: See `RunnerSummary`.
+        undone_at: See `RunnerSummary`.
+        aimed_at: The servers that each fault targeted, by unit.
     """
 
     due_at: Mapping[int, int] = field(default_factory=dict)
@@ -51,7 +55,7 @@ class Timing:
     affected_messages: Sequence[AffectedMessage] = ()
 
     def lasted(self, effect: Effect, end: int) -> int:
-        """The `lasts` that repeats a fault. If the fault was never over, it lasts until `end`."""
+        """Return the `Fault.lasts` that reproduces an effect. A fault that never ended lasts until `end`."""
         start, stop = effect.started or 0, end if effect.stopped is None else effect.stopped
         undone = self.undone_at.get(effect.unit, stop)
         return max(1, (undone if start < undone < stop else stop) - start)
@@ -59,94 +63,112 @@ class Timing:
 
 @dataclass(frozen=True)
 class ExecutedRun:
-    """A run whose clients and servers have stopped: what happened, its warnings, and who watched."""
+    """A run whose clients and servers have stopped, before its final check."""
 
-    played: FinishedRun
+    finished: FinishedRun
     events: Sequence[Event]
     warnings: tuple[str, ...]
-    watch: LiveChecker | None
+    live_checker: LiveChecker | None
     timing: Timing
 
 
 def execute_test(
-    prepared: PreparedRun, keeper: RunWriter, progress: Callable[[Progress], None] | None, pcap: bool, keep_data: bool
+    prepared: PreparedRun, writer: RunWriter, progress: Callable[[Progress], None] | None, pcap: bool, keep_data: bool
 ) -> ExecutedRun:
-    """Start the nodes, and let clients and faults go on until the end."""
+    """Start the nodes, and drive the clients through the faults and the recovery."""
     test, system, workload = prepared.test, prepared.system, prepared.workload
-    say = progress or (lambda _: None)
-    watched = bool(system.monitors) and prepared.kind.inspect is not None
-    watch = watch_of(prepared, has_monitors=watched)
-    with closing(EventRecorder(keeper.journal, watch)) as events:
+    on_progress = progress or (lambda _: None)
+    has_monitors = bool(system.monitors) and prepared.kind.inspect is not None
+    live_checker = watch_of(prepared, has_monitors=has_monitors)
+    with closing(EventRecorder(writer.journal, live_checker)) as events:
         runner = Runner(test, system, workload, prepared.plan, events)
 
-        def say_wait(waits: str) -> None:
-            phase = "checking" if runner.done else "healing" if runner.has_begun else "starting"
-            say(Progress(phase, 0, runner.operations, waits))
+        def report_wait(waiting_for: str) -> None:
+            if runner.done:
+                phase = "checking"
+            elif runner.has_begun:
+                phase = "healing"
+            else:
+                phase = "starting"
+            on_progress(Progress(phase, 0, runner.operations, waiting_for))
 
-        say_wait("")
-        setting = RuntimeConfig(
+        report_wait("")
+        config = RuntimeConfig(
             test,
             system,
             prepared.deployment,
-            logs=keeper.logs(),
-            capture=keeper.path / CAPTURE if pcap and keeper.path else None,
-            data=keeper.path / DATA if keep_data and keeper.path else None,
-            trace=keeper.keeps,
-            say=say_wait,
+            logs=writer.logs(),
+            capture=writer.path / CAPTURE if pcap and writer.path else None,
+            data=writer.path / DATA if keep_data and writer.path else None,
+            trace=writer.is_enabled,
+            say=report_wait,
             plan=prepared.plan,
         )
         try:
-            with own_loop(), prepared.kind.open(setting) as world:
-                ending = drive(runner, world, watch, progress, prepared)
+            with own_loop(), prepared.kind.open(config) as runtime:
+                ending = drive(runner, runtime, live_checker, progress, prepared)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
     with INTERRUPTS.held():
-        seen = world.record()
-        history = History.from_events(narrowed(events.events, seen.spans))
-        summary = replace_data(runner.summary, findings=(*runner.summary.findings, *seen.findings, *ending.findings))
-        scripted = tuple(unit.fault for unit in summary.units)
-        faults = (
-            scripted
-            if workload.script or prepared.plan.chooses_faults
-            else _come_to(prepared, summary, bool(ending.interrupted))
+        recorded = runtime.record()
+        history = History.from_events(narrowed(events.events, recorded.spans))
+        summary = replace_data(
+            runner.summary, findings=(*runner.summary.findings, *recorded.findings, *ending.findings)
         )
-        planned = {fault.unit for fault in prepared.plan.faults}
-        of_staller = tuple(fault for fault in scripted if fault.unit not in planned) if prepared.plan.stalls else ()
-        if seen.servers is not None and seen.trace.transfers:
-            seen = msgspec.structs.replace(seen, servers=with_contacts(seen.servers, history, seen.trace.transfers))
-        played = FinishedRun(history, summary, faults + of_staller, seen, ending.interrupted, ending.is_overloaded)
-        played = with_failed_programs(played) if test.workload == TESTS else played
+        reported_faults, chosen_faults = _faults_of(prepared, summary, bool(ending.interrupted))
+        if recorded.servers is not None and recorded.trace.transfers:
+            recorded = msgspec.structs.replace(
+                recorded, servers=with_contacts(recorded.servers, history, recorded.trace.transfers)
+            )
+        finished = FinishedRun(history, summary, reported_faults, recorded, ending.interrupted, ending.is_overloaded)
+        finished = with_failed_programs(finished) if test.workload == TESTS else finished
         warnings = (
             *unpromised(system, prepared.deployment),
-            *warnings_of(test, system, played, watch, watched),
+            *warnings_of(test, system, finished, live_checker, has_monitors),
             *lints(history, understood=has_bundled_client(test.system, system)),
         )
-        invocations = (each for each in events.events if isinstance(each, Invocation)) if seen.spans else ()
-        requested = {each.operation: each.time for each in invocations}
-        chosen = scripted if prepared.plan.chooses_faults else of_staller and prepared.plan.faults + of_staller
-        aimed_at = {unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units}
+        invocations = (event for event in events.events if isinstance(event, Invocation)) if recorded.spans else ()
+        requested = {event.operation: event.time for event in invocations}
         timing = Timing(
-            summary.due_at,
-            requested,
-            summary.first_final,
-            chosen,
-            summary.timeouts,
-            summary.undone_at,
-            aimed_at,
-            seen.affected_messages,
+            due_at=summary.due_at,
+            requested=requested,
+            first_final=summary.first_final,
+            chosen=chosen_faults,
+            timeouts=summary.timeouts,
+            undone_at=summary.undone_at,
+            aimed_at={unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units},
+            affected_messages=recorded.affected_messages,
         )
-    return ExecutedRun(played, events.events, warnings, watch, timing)
+    return ExecutedRun(finished, events.events, warnings, live_checker, timing)
 
 
-def _come_to(prepared: PreparedRun, summary: RunnerSummary, interrupted: bool) -> tuple[Fault, ...]:
-    """The faults that are shown: those that the run came to, or all if a complete run came to none."""
+def _faults_of(
+    prepared: PreparedRun, summary: RunnerSummary, interrupted: bool
+) -> tuple[tuple[Fault, ...], tuple[Fault, ...]]:
+    """Return the faults to report, and those for `Timing.chosen`."""
+    plan = prepared.plan
+    started = tuple(unit.fault for unit in summary.units)
+    planned_units = {fault.unit for fault in plan.faults}
+    stalls = tuple(fault for fault in started if fault.unit not in planned_units) if plan.stalls else ()
+    if plan.chooses_faults:
+        return started + stalls, started
+    reported = started if prepared.workload.script else _reached_faults(prepared, summary, interrupted)
+    chosen = plan.faults + stalls if stalls else ()
+    return reported + stalls, chosen
+
+
+def _reached_faults(prepared: PreparedRun, summary: RunnerSummary, interrupted: bool) -> tuple[Fault, ...]:
+    """Return the planned faults that the run reached.
+
+    A complete run reports all its faults if they were handwritten, or if it reached none.
+    """
     faults = prepared.plan.faults
     if interrupted:
-        begun = {unit.fault.unit for unit in summary.units}
-        return tuple(fault for fault in faults if fault.unit in begun)
+        started_units = {unit.fault.unit for unit in summary.units}
+        return tuple(fault for fault in faults if fault.unit in started_units)
     if prepared.test.schedule:
         return faults
-    if prepared.kind.own_faults is not None:  # its plan is far longer than the run, and the faults begin in their order
+    if prepared.kind.own_faults is not None:  # Its plan is far longer than the run, and its faults start in order.
         return faults[: max(1, len(summary.units))]
     reached = tuple(fault for fault in faults if fault.unit not in summary.left)
     return reached if reached or summary.healed_at is None else faults

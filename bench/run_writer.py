@@ -28,7 +28,7 @@ from .checking.finished_run import FinishedRun
 from .checking.stages import Verdicts
 from .definition.catalogue import is_solution
 from .definition.test import Test, run_id
-from .exit_codes import exit_code_for
+from .exit_codes import VALID, exit_code_for
 from .runner.replay_command import replay_command
 from .storage.file_names import CALLS, COMPRESSED_EVENTS, COST, EVENTS, FAULTS, SERVERS
 from .storage.run_directory import HISTORY, REPORT, RESULTS, Cost, Results, RunDirectory, StoredTest, read_record
@@ -38,50 +38,50 @@ FORMAT: Final = 2
 
 
 def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Results:
-    """The results of a run, as they are stored."""
+    """Return the content of `results.json`, without the verdicts."""
     run = CheckedRun(record, history, verdicts)
-    sign = first_sign(run)
+    first_failure = first_sign(run)
     return Results(
         format=FORMAT,
         record=record,
         operations=len(history),
         cause=cause(run),
         violation=run.violation,
-        origin=sign.origin if sign else None,
+        origin=first_failure.origin if first_failure else None,
     )
 
 
-def with_inputs(recorded: StoredTest, files_read: Sequence[str]) -> StoredTest:
+def with_inputs(stored_test: StoredTest, files_read: Sequence[str]) -> StoredTest:
     """Add the project files that the run has read to its `test.json`."""
     from .definition.input_files import input_hashes  # A run that is not saved does not need it.
 
-    inputs = input_hashes(recorded.test, files_read)
-    return replace(recorded, provenance=replace(recorded.provenance, inputs=inputs))
+    inputs = input_hashes(stored_test.test, files_read)
+    return replace(stored_test, provenance=replace(stored_test.provenance, inputs=inputs))
 
 
 def write_finished(
-    wanted: Path,
-    recorded: StoredTest,
+    requested_path: Path,
+    stored_test: StoredTest,
     plan: Plan,
     record: RunRecord,
     history: History,
     verdicts: Sequence[Verdict],
     checkers: Sequence[Checker],
 ) -> tuple[Path, RunRecord]:
-    """Write the history, the results and the report of a run that is over. Returns its directory and its record."""
-    place = RunDirectory(wanted, recorded, plan)
-    if recorded.test.plan or recorded.test.requests:  # No command line can hold these.
-        record = replace(record, command=replay_command(place.path))
-    place.journal.close()
-    place.write_bytes(HISTORY, [jsonl.write(history)])
-    place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
-    place.write(REPORT, report_of(recorded.test, CheckedRun(record, history, verdicts), checkers))
-    return place.path, record
+    """Write the history, results and report of a finished run. Return the directory used and the stored record."""
+    run_dir = RunDirectory(requested_path, stored_test, plan)
+    if stored_test.test.plan or stored_test.test.requests:  # Command-line options cannot express these.
+        record = replace(record, command=replay_command(run_dir.path))
+    run_dir.journal.close()
+    run_dir.write_bytes(HISTORY, [jsonl.write(history)])
+    run_dir.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
+    run_dir.write(REPORT, report_of(stored_test.test, CheckedRun(record, history, verdicts), checkers))
+    return run_dir.path, record
 
 
 def report_of(test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest: CheckedRun | None = None) -> str:
-    """The page of a run. That of a lab solution is redacted, because students and teachers pass such pages around."""
-    from splitbrain.reports.html.run_page import render  # Most runs of a series are not kept, and do without Jinja.
+    """Render a run's HTML report. A lab solution is redacted, because students and teachers share reports."""
+    from splitbrain.reports.html.run_page import render  # Most runs of a series are not saved and need no Jinja.
     from splitbrain.reports.html.viewer.redaction import without_solution
 
     to_shrink = "" if smallest or test.requests else run_id(test)  # Only a shrunk run has fixed requests.
@@ -100,20 +100,28 @@ def report_of(test: Test, run: CheckedRun, checkers: Sequence[Checker], smallest
 
 
 class RunWriter:
-    """Keeps a run in a directory of its own; nothing if none is `wanted`. With `late`, only what does not pass is kept.
+    """A context manager that saves a run. It writes nothing if `requested_path` is None.
 
-    To be used in a `with` statement. `unwritten` says which files could not be written, and why.
+    With `deferred`, the directory is created only once the run is known not to pass.
+
+    Attributes:
+        unwritten: The reasons why files could not be written.
+        interrupted: Whether Ctrl-C stopped `write_remaining`.
     """
 
-    def __init__(self, wanted: Path | None, recorded: Callable[[], StoredTest], plan: Plan, *, late: bool) -> None:
+    def __init__(
+        self, requested_path: Path | None, stored_test: Callable[[], StoredTest], plan: Plan, *, deferred: bool
+    ) -> None:
         self.unwritten: tuple[str, ...] = ()
         self.interrupted = False
-        self._wanted = wanted
-        self._recorded = recorded
+        self._requested_path = requested_path
+        self._stored_test = stored_test
         self._plan = plan
-        self._late = late
-        self._unrecorded = ""
-        self._place = None if wanted is None or late else RunDirectory(wanted, recorded(), plan)
+        self._is_deferred = deferred
+        self._journal_error = ""
+        self._run_dir = (
+            None if requested_path is None or deferred else RunDirectory(requested_path, stored_test(), plan)
+        )
 
     def __enter__(self) -> "RunWriter":
         return self
@@ -121,147 +129,151 @@ class RunWriter:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self._place is not None:
+        if self._run_dir is not None:
             self.close()
             if error is not None:
-                self._place.remove_if_empty()
-                if self._place.has_events():
-                    history = self._place.path / HISTORY
+                self._run_dir.remove_if_empty()
+                if self._run_dir.has_events():
+                    history = self._run_dir.path / HISTORY
                     error.add_note(f"the recorded history is saved; check it with: {replay_command(history, 'check')}")
 
     @property
     def path(self) -> Path | None:
-        """The directory."""
-        return None if self._place is None else self._place.path
+        """The run directory, if it exists. It may be a sibling of the requested one."""
+        return None if self._run_dir is None else self._run_dir.path
 
     @property
-    def keeps(self) -> bool:
-        """Whether the run is to be kept, if not already now."""
-        return self._wanted is not None
+    def is_enabled(self) -> bool:
+        """Whether a directory was requested, even if its creation is deferred."""
+        return self._requested_path is not None
 
     @property
     def journal(self) -> Journal | None:
-        """Where events are written while they happen. Where that fails, the run goes on without."""
-        return None if self._place is None else self
+        """The journal for live events. The run continues if it cannot be written."""
+        return None if self._run_dir is None else self
 
     def write(self, event: Event) -> None:
-        """Write the event to the journal, as long as it can be written."""
-        if self._place is not None and not self._unrecorded:
+        """Append an event to the journal, unless an earlier write failed."""
+        if self._run_dir is not None and not self._journal_error:
             try:
-                self._place.journal.write(event)
+                self._run_dir.journal.write(event)
             except RunDirectoryError as error:
-                self._unrecorded = str(error)
+                self._journal_error = str(error)
 
     def close(self) -> None:
-        """Nothing more happens."""
-        if self._place is not None:
-            self._place.journal.close()
+        """Close the journal."""
+        if self._run_dir is not None:
+            self._run_dir.journal.close()
 
     def discard(self) -> None:
         """Remove the directory, and write nothing more."""
-        if self._place is not None:
+        if self._run_dir is not None:
             self.close()
-            shutil.rmtree(self._place.path, ignore_errors=True)
-            self._place = None
+            shutil.rmtree(self._run_dir.path, ignore_errors=True)
+            self._run_dir = None
 
     def logs(self) -> Path | None:
-        """The directory for what nodes log, for worlds that write it themselves."""
-        return None if self._place is None else self._place.logs()
+        """Return the log directory, for runtimes that write node logs themselves."""
+        return None if self._run_dir is None else self._run_dir.logs()
 
-    def cost(self, cpu_seconds: float) -> None:
-        """Write what a repeat will cost."""
-        self._write(lambda place: place.write_json(COST, Cost(round(cpu_seconds, 2))))
+    def write_cost(self, cpu_seconds: float) -> None:
+        """Store the run's CPU time, as an estimate for reruns."""
+        self._write(lambda run_dir: run_dir.write_json(COST, Cost(round(cpu_seconds, 2))))
 
     def with_own_command(self, record: RunRecord) -> RunRecord:
-        """The record with the command for this directory, if the wanted one has another run or an incomplete one."""
-        wanted, path = self._wanted, self.path
-        if wanted is None or path is None or path == wanted or record.command != replay_command(wanted):
+        """Point the replay command at this directory if the requested one has a different or incomplete run."""
+        requested_path, path = self._requested_path, self.path
+        if requested_path is None or path is None or path == requested_path:
             return record
-        there = read_record(wanted)
-        is_same = there is not None and there.event_log == record.event_log and (wanted / FAULTS).exists()
+        if record.command != replay_command(requested_path):
+            return record
+        existing = read_record(requested_path)
+        is_same = existing is not None and existing.event_log == record.event_log and (requested_path / FAULTS).exists()
         return record if is_same else replace(record, command=replay_command(path))
 
-    def results(self, record: RunRecord, judged: Verdicts, history: History, events: Sequence[Event]) -> None:
-        """Write what is known by now; again when more is."""
-        if self._late and self._wanted is not None and self._place is None and exit_code_for(record.grade):
-            self._late = False
+    def write_results(self, record: RunRecord, checked: Verdicts, history: History, events: Sequence[Event]) -> None:
+        """Write or update `results.json`. If the run does not pass, first create a deferred directory."""
+        needs_directory = self._is_deferred and self._run_dir is None and exit_code_for(record.grade) != VALID
+        if needs_directory and self._requested_path is not None:
+            self._is_deferred = False
             try:
-                self._place = RunDirectory(self._wanted, self._recorded(), self._plan)
+                self._run_dir = RunDirectory(self._requested_path, self._stored_test(), self._plan)
             except RunDirectoryError as error:
                 self.unwritten += (str(error),)
             for event in events:
                 self.write(event)
-        data: dict[str, object] = {"verdicts": judged.verdicts, "beyond": None}
-        if judged.graded:
+        data: dict[str, object] = {"verdicts": checked.verdicts, "beyond": None}
+        if checked.graded:
             from splitbrain.checkers.consistency.grading import as_data  # Only an invalid history is graded.
 
-            data["beyond"] = as_data(judged.graded)
+            data["beyond"] = as_data(checked.graded)
         self._write(
-            lambda place: place.write_json(RESULTS, asdict(results_of(record, history, judged.verdicts)) | data)
+            lambda run_dir: run_dir.write_json(RESULTS, asdict(results_of(record, history, checked.verdicts)) | data)
         )
 
-    def rest(
+    def write_remaining(
         self,
         record: RunRecord,
-        judged: Verdicts,
-        played: FinishedRun,
+        checked: Verdicts,
+        finished: FinishedRun,
         servers: ServerRecord | None,
         checkers: Sequence[Checker],
         trace: Trace | None,
     ) -> None:
-        """Write everything else, what matters most first. Ctrl-C ends that."""
-        if self._place is None:
+        """Write the remaining files, the most important first. Ctrl-C skips those not yet written."""
+        if self._run_dir is None:
             return
-        world, effects = played.world, {effect.unit: effect for effect in played.effects}
-        units = {unit.fault.unit: unit for unit in played.summary.units}
-        rows = [
-            {"fault": fault, "unit": units.get(fault.unit), "effect": effects[fault.unit]} for fault in played.faults
+        runtime_record, effects = finished.world, {effect.unit: effect for effect in finished.effects}
+        units = {unit.fault.unit: unit for unit in finished.summary.units}
+        fault_rows = [
+            {"fault": fault, "unit": units.get(fault.unit), "effect": effects[fault.unit]} for fault in finished.faults
         ]
         try:
             INTERRUPTS.hear()
-            self._complete_journal(played.history)
-            if files_read := world.trace.files_read():
-                self._write(lambda place: place.update_test(with_inputs(place.recorded, files_read)))
-            if world.spans or played.is_revised:  # The checked history has other times or outcomes than the journal.
-                self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
-            compressed = world.trace.compressed
-            run = CheckedRun(record, played.history, judged.verdicts, servers, trace)
-            page = report_of(self._recorded().test, run, checkers)
-            self._write(lambda place: place.write(REPORT, page))
-            self._write(lambda place: place.write_lines(FAULTS, rows))
+            self._complete_journal(finished.history)
+            if files_read := runtime_record.trace.files_read():
+                self._write(lambda run_dir: run_dir.update_test(with_inputs(run_dir.recorded, files_read)))
+            differs_from_journal = runtime_record.spans or finished.is_revised  # in its times or outcomes
+            if differs_from_journal:
+                self._write(lambda run_dir: run_dir.write(HISTORY, jsonl.write(finished.history).decode()))
+            compressed = runtime_record.trace.compressed
+            run = CheckedRun(record, finished.history, checked.verdicts, servers, trace)
+            page = report_of(self._stored_test().test, run, checkers)
+            self._write(lambda run_dir: run_dir.write(REPORT, page))
+            self._write(lambda run_dir: run_dir.write_lines(FAULTS, fault_rows))
             if trace is not None:
-                self._write(lambda place: place.write_bytes(TRACE, [trace_bytes(trace)]))
+                self._write(lambda run_dir: run_dir.write_bytes(TRACE, [trace_bytes(trace)]))
             if servers is not None:
-                self._write(lambda place: place.write_lines(SERVERS, [servers]))
-            self._write(lambda place: place.write_logs(world.logs))
-            if calls := world.trace.calls():
-                self._write(lambda place: place.write_bytes(CALLS, [calls]))
+                self._write(lambda run_dir: run_dir.write_lines(SERVERS, [servers]))
+            self._write(lambda run_dir: run_dir.write_logs(runtime_record.logs))
+            if calls := runtime_record.trace.calls():
+                self._write(lambda run_dir: run_dir.write_bytes(CALLS, [calls]))
             if compressed:
-                self._write(lambda place: place.write_bytes(COMPRESSED_EVENTS, compressed))
+                self._write(lambda run_dir: run_dir.write_bytes(COMPRESSED_EVENTS, compressed))
             else:
-                self._write(lambda place: place.write_lines(EVENTS, world.trace.events()))
+                self._write(lambda run_dir: run_dir.write_lines(EVENTS, runtime_record.trace.events()))
         except KeyboardInterrupt:
             self.interrupted = True
             self.unwritten += ("interrupted before all files were written",)
         if record.event_log and not self.unwritten:
-            self._place.journal.close()
+            self._run_dir.journal.close()
             with INTERRUPTS.held():
-                self._place.merge()
+                self._run_dir.merge()
 
     def _complete_journal(self, history: History) -> None:
-        """Write the whole history if its journal could not be: there may be space again."""
-        if self._place is None or not self._unrecorded:
+        """Write the whole history if the journal failed, because disk space may be available again."""
+        if self._run_dir is None or not self._journal_error:
             return
         try:
-            self._place.write(HISTORY, jsonl.write(history).decode())
+            self._run_dir.write(HISTORY, jsonl.write(history).decode())
         except RunDirectoryError:
-            self.unwritten += (self._unrecorded,)
+            self.unwritten += (self._journal_error,)
 
     def _write(self, write: Callable[[RunDirectory], None]) -> None:
-        if self._place is None:
+        if self._run_dir is None:
             return
         try:
-            write(self._place)
+            write(self._run_dir)
         except RunDirectoryError as error:
             if str(error) not in self.unwritten:
                 self.unwritten += (str(error),)

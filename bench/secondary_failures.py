@@ -1,4 +1,4 @@
-"""Describes the reruns of a failed run that fail in another way. They are stored beside it, and never replace it."""
+"""Describes secondary failures: reruns that fail differently. They are saved with the original failure."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -37,7 +37,7 @@ def with_workload_doubt(result: RunResult) -> RunResult:
 
 
 def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
-    """A second failure, with the command that shows it."""
+    """Format a secondary failure and its command."""
     text = f"A rerun failed differently: {truncate_text(sentence, 160)}"
     return [
         Line(f"{text} ({CUT})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
@@ -46,8 +46,8 @@ def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = 
 
 
 def kept_second_failures(directory: Path) -> Iterator[Line]:
-    """The second failures in a run's directory, each sentence once."""
+    """Yield the lines for the secondary failures in a run directory, once per distinct message."""
     records = ((read_record(path.parent), path.parent) for path in sorted(directory.glob(f"{OTHERS}/*/{RESULTS}")))
-    places = {record.sentence: (place, record.doubts) for record, place in records if record is not None}
-    for sentence, (place, doubts) in places.items():
-        yield from second_failure_lines(sentence, replay_command(place), doubts)
+    by_message = {record.sentence: (run_dir, record.doubts) for record, run_dir in records if record is not None}
+    for sentence, (run_dir, doubts) in by_message.items():
+        yield from second_failure_lines(sentence, replay_command(run_dir), doubts)

@@ -34,32 +34,32 @@ def traced_run(prepared: PreparedRun, recorded: StoredTest, record: RunRecord, s
     A long run of Python code is traced in one window of events, which starts `since` nanoseconds into the run.
     """
     with TemporaryDirectory(prefix="splitbrain-") as scratch:
-        with RunWriter(Path(scratch) / "run", lambda: recorded, prepared.plan, late=False) as keeper:
-            played = execute_test(prepared, keeper, None, False, False).played
-        if played.interrupted:
+        with RunWriter(Path(scratch) / "run", lambda: recorded, prepared.plan, deferred=False) as writer:
+            finished = execute_test(prepared, writer, progress=None, pcap=False, keep_data=False).finished
+        if finished.interrupted:
             raise KeyboardInterrupt
-        _require_same(played.world.trace.hash, record)
+        _require_same_events(finished.world.trace.hash, record)
         checkers = [Guarded(checker) for checker in prepared.workload.checkers]
-        *_, checked = check_in_stages(played.history, checkers, Budget(), requested=True)
-        run = FailedRun(played=played, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
+        *_, checked = check_in_stages(finished.history, checkers, Budget(), requested=True)
+        run = FailedRun(played=finished, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
         if prepared.kind.inspect is None:
             return replace(run.judged, trace=_trace_of_programs(run))
-        return _with_state(prepared, played, run.judged, record.started_at + since if since else 0)
+        return _with_state(prepared, finished, run.judged, record.started_at + since if since else 0)
 
 
-def _with_state(prepared: PreparedRun, played: FinishedRun, run: CheckedRun, start: int) -> CheckedRun:
+def _with_state(prepared: PreparedRun, finished: FinishedRun, run: CheckedRun, start: int) -> CheckedRun:
     """Run Python nodes or services once more, and record their state and executed lines."""
-    event_count = played.world.trace.count
+    event_count = finished.world.trace.count
     if event_count > MOST_EVENTS:
         raise ContractError(f"the run has more than {MOST_EVENTS:,} events: run it again with fewer --operations")
     end = inf if event_count <= WATCHED else start + run.record.ended_at * WATCHED / event_count
-    watch = watch_of(prepared, has_monitors=bool(prepared.system.monitors))
-    world, _ = observed(prepared, watch, lambda: None, [(start, end)])
-    _require_same(world.record().trace.hash, run.record)
+    live_checker = watch_of(prepared, has_monitors=bool(prepared.system.monitors))
+    runtime, _ = observed(prepared, live_checker, lambda: None, [(start, end)])
+    _require_same_events(runtime.record().trace.hash, run.record)
     deployment = prepared.deployment
     groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
-    run = replace(run, servers=servers_of(tuple(groups), (), world.observed.steps, played.world.roles))
-    return replace(run, trace=trace_of_steps(world.observed, run, groups))
+    run = replace(run, servers=servers_of(tuple(groups), (), runtime.observed.steps, finished.world.roles))
+    return replace(run, trace=trace_of_steps(runtime.observed, run, groups))
 
 
 def _trace_of_programs(run: FailedRun) -> Trace:
@@ -70,6 +70,6 @@ def _trace_of_programs(run: FailedRun) -> Trace:
     return run.explained().trace
 
 
-def _require_same(event_log: str, record: RunRecord) -> None:
+def _require_same_events(event_log: str, record: RunRecord) -> None:
     if event_log != record.event_log:
         raise ContractError("a rerun differed from the saved run: `splitbrain replay` shows where")

@@ -1,4 +1,4 @@
-"""Guards the work that follows a failure, such as its story and its shrinking. That work can only add to a verdict."""
+"""Protects a failure's verdict from errors in later work, such as tracing and shrinking."""
 
 import os
 import sys
@@ -13,9 +13,9 @@ TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
 
 
 class VerdictGuard:
-    """A block in which Ctrl-C or an error ends only the block, once `has_failed` is true.
+    """A context manager that suppresses Ctrl-C and exceptions once `has_failed` returns true.
 
-    `notes` then say why the `work` was not finished. The caller must show them.
+    `notes` then explains why the `work` did not finish. The caller must show these notes.
     """
 
     def __init__(self, work: str, has_failed: Callable[[], object] = lambda: True) -> None:

@@ -26,7 +26,7 @@ CAMPAIGN = ["campaign", SYSTEM, "--faults=kill", "--operations=20", "--seed=0", 
 def elsewhere(tmp_path, monkeypatch, brief):
     """Campaigns run in this process, whose messages may be reworded."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, early, **__: _InProcess(None, early))
+    monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early, **__: _InProcess(None, early))
 
 
 @pytest.mark.parametrize("kind", ["crash", "invariant"])

@@ -10,7 +10,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from made_up_runs import RUN, SITES, STORE, MadeUpRuns
+from made_up_runs import SITES, STORE, MadeUpRuns
 from stored_plans import stored
 from traced import needs_tracer
 
@@ -18,6 +18,7 @@ from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, lineariz
 from splitbrain.bench.campaign.execution.in_process import Here
 from splitbrain.bench.checking.stages import check_in_stages
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.run_analysis import RunAnalysis
 from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.reports.model.trace_summary import TraceSummary
 
@@ -251,6 +252,6 @@ def test_ctrl_c_in_the_rerun_of_an_explained_failure_ends_the_series(monkeypatch
             raise KeyboardInterrupt
 
     made = MadeUpRuns(monkeypatch, lambda had: "lost write", step)
-    monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: (TraceSummary(sentences=()), None))
+    monkeypatch.setattr(RunAnalysis, "_trace_programs", lambda _: (TraceSummary(sentences=()), None))
     assert command(["run", *TEST, "--seeds", "3", "-j", "1", "--no-shrink"]) == 1
     assert {each.test.seed for each in made.runs} == {1}

@@ -175,8 +175,8 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
     ("place", "code", "headline"),
     [
         ("execution.warnings_of", 1, "INVALID  invariant "),  # A monitor failed before the history was checked.
-        ("run.record_of", 1, "INVALID  "),
-        ("run_writer.RunWriter.results", 1, "INVALID  "),
+        ("run_analysis.record_of", 1, "INVALID  "),
+        ("run_writer.RunWriter.write_results", 1, "INVALID  "),
         ("diagnosis.trace_rerun.observed", 1, "INVALID  "),
         ("storage.run_directory.RunDirectory.merge", 1, "INVALID  "),
         ("cli.run_output.link_latest", 1, "INVALID  "),

@@ -10,6 +10,9 @@ from typing import NamedTuple
 from splitbrain import Fault, History, Test, Trigger
 from splitbrain.bench.campaign.execution.in_process import Here
 from splitbrain.bench.checking.finished_run import FinishedRun, RunnerSummary
+from splitbrain.bench.execution import ExecutedRun, Timing
+from splitbrain.bench.run_analysis import RunAnalysis
+from splitbrain.bench.runner.main_loop import BY_USER
 from splitbrain.bench.runtimes.runtime import RuntimeLog, RuntimeRecord
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.fault import Effect, FaultLocation
@@ -39,19 +42,19 @@ class MadeUpRuns:
         self.runs = []
         self._server, self._step = server, step
         monkeypatch.setattr(RUN, "execute_test", self._play)
-        monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: step("story") or (None, None))
-        monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _, **__: step("repeat"))
+        monkeypatch.setattr(RunAnalysis, "_trace_programs", lambda _: step("story") or (None, None))
+        monkeypatch.setattr(RunAnalysis, "_check_determinism", lambda _, **__: step("repeat"))
         monkeypatch.setattr("splitbrain.reports.html.run_page.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.runner.preparation.require_world", lambda *_, **__: None)
-        monkeypatch.setattr("splitbrain.bench.cli.campaign.require_runnable", lambda *_: None)
-        monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, early: _InProcess(None, early))
+        monkeypatch.setattr("splitbrain.bench.campaign.orchestration.require_runnable", lambda *_: None)
+        monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, early: _InProcess(None, early))
 
-    def _play(self, prepared, keeper, *_):
+    def _play(self, prepared, writer, *_):
         test, interrupted = prepared.test, ""
         try:
             self._step("trial" if test.requests else "run")
         except KeyboardInterrupt:
-            interrupted = RUN.BY_USER
+            interrupted = BY_USER
         hits = _hits(test)
         had = frozenset(hits) | {value for name, value in test.options if name == "values"}
         outcome = "valid" if interrupted else self._server(had)
@@ -59,7 +62,7 @@ class MadeUpRuns:
         faults = tuple(_fault(unit, hit) for unit, hit in enumerate(hits))
         events = _events(READS[outcome])
         for event in events:
-            keeper.write(event)
+            writer.write(event)
         crash = Crash(node="n1", sentence="n1 ended by itself, with code 1: a crash", time=9 * SECOND)
         liveness = Liveness(promised=False, met=False, sentence="not judged")
         summary = RunnerSummary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * (outcome == "crash"))
@@ -70,8 +73,8 @@ class MadeUpRuns:
             file_operations=SITES,
         )
         played = FinishedRun(History.from_events(events), summary, faults, world, interrupted)
-        timing = RUN.Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
-        return RUN.ExecutedRun(played, events, (), None, timing)
+        timing = Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
+        return ExecutedRun(played, events, (), None, timing)
 
 
 class _InProcess(Here, AbstractContextManager):

@@ -97,7 +97,7 @@ class Nights:
         """The exit code, and the number of causes with each status. Each night has new seeds."""
         self.begun: list[Job] = []
         executor = Scripted(script if callable(script) else lambda _: script, self.begun)
-        self._monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, **__: executor)
+        self._monkeypatch.setattr("splitbrain.bench.campaign.orchestration.Pool", lambda *_, **__: executor)
         own = f"--name n --json --no-shrink --keep 1 --seed {self._seed} --seeds {seeds}"
         code = main.run(["campaign", *own.split(), *options.split()])
         self._seed += seeds

@@ -1,0 +1,248 @@
+"""Runs a campaign from start to finish: load its history, run the tests, triage the failures, and write the report."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
+
+from msgspec.structs import replace
+
+from splitbrain import __version__
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.reports.html.campaign_page import render_overview
+
+from ..definition.dates import SEEDED
+from ..definition.input_files import current_hashes
+from ..runtimes.provenance import changed_files
+from ..runtimes.registry import runtime_kind_for
+from ..storage.run_directory import link_latest, wrap_os_errors
+from ..storage.stored_bundles import prune_bundles, store_bundle
+from .execution.bundling import Bundler
+from .execution.code_version import changes, code_of, names_of
+from .execution.early_verdicts import EarlyVerdicts
+from .execution.inventory import require_runnable
+from .execution.job import Job
+from .execution.plan import CampaignPlan
+from .execution.pool import Limits, Pool
+from .execution.search_jobs import SearchJobs
+from .execution.store import PAGE, CampaignMetadata, Store, campaigns, create, read_about, read_inputs
+from .grouping.examples import ExampleSaver, stored_at
+from .grouping.tally import Tally
+from .output import terminal
+from .output.page import overview, redirect_to
+from .session import CampaignSession, Screen
+from .tracking.campaign_run import CampaignRun
+from .tracking.failure_db import CAUSES, FailureDatabase, as_text
+from .tracking.retention import load_failure_db, prune
+from .tracking.triage import Triage, triage_of
+
+if TYPE_CHECKING:
+    from .execution.dask_pool import Cluster
+
+
+@dataclass(frozen=True, kw_only=True)
+class CampaignSettings:
+    """The parsed options of `splitbrain campaign`. `has_seed` is true if the user chose the first seed."""
+
+    name: str
+    plan: CampaignPlan
+    has_seed: bool
+    known: tuple[str, ...]
+    runs_dir: Path
+    resume: bool
+    limits: Limits
+    jobs: int
+    cluster: str | None
+    worker_wait_seconds: float
+    keep_bundle: bool
+    max_failures: int | None
+    examples_per_group: int
+    shrink_seconds: float
+
+
+@dataclass(frozen=True, kw_only=True)
+class CampaignResult:
+    """The result of `run_campaign`. `error` is the reason why the session had to stop, or empty."""
+
+    directory: Path
+    plan: CampaignPlan
+    triage: Triage
+    interrupted: bool
+    error: str
+    seconds: float
+    time_summary: str
+    has_report: bool
+
+
+class CampaignConsole(Screen, Protocol):
+    """The interface through which a campaign reports to its caller."""
+
+    def note(self, text: str) -> None: ...
+    def show_summary(self, triage: Triage) -> None: ...
+
+    def track_failures(self, tally: Tally) -> None:
+        """Receive the live tally, so that a failure determines the exit code even if the campaign raises later."""
+
+    def write_file(self, path: Path, render: Callable[[], str]) -> bool:
+        """Write a file and return True, or report the error and return False."""
+
+
+def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> CampaignResult:
+    """Start or resume a campaign. Raises UsageError if its tests cannot run or it cannot be resumed."""
+    if settings.cluster is None:
+        require_runnable(settings.plan.tests)
+    resumed, failure_db = _load_history(settings, console)
+    metadata = _metadata(settings, resumed, failure_db)
+    plan, runs_dir, keep = metadata.plan, settings.runs_dir, settings.examples_per_group
+
+    early = EarlyVerdicts()
+    bundler = Bundler(plan.tests, settings.limits, console.note) if settings.keep_bundle else None
+    executor, concurrency = _create_executor(settings, plan, bundler, early, console)
+    directory = resumed or create(runs_dir, metadata)
+    search = SearchJobs(plan.tests, runs_dir, directory)
+    if bundler is not None:  # Store it now, in case the campaign is killed.
+        store_bundle(runs_dir, bundler.bundle)
+
+    with Store(directory) as store:
+        with wrap_os_errors(directory / CAUSES):
+            (directory / CAUSES).unlink(missing_ok=True)  # The file would be stale if this session were killed.
+        campaign_run = CampaignRun(directory, metadata, failure_db, keep).read()
+        tally = campaign_run.tally
+        console.track_failures(tally)
+        saver = ExampleSaver(directory, plan, tally, keep, settings.shrink_seconds, concurrency)
+        session = CampaignSession(campaign_run, store, saver, search, settings.max_failures, early, console)
+        console.announce(session.beginning(_describe_executor(settings.cluster, concurrency)))
+        for note in _machine_notes(plan):
+            console.announce(f"note: {note}")
+        with executor, session.shown():
+            interrupted = session.run(executor)
+
+        link_latest(runs_dir, _newest_failure(directory, plan, tally))
+        triage = triage_of(campaign_run, interrupted=interrupted)
+        if console.write_file(directory / CAUSES, lambda: as_text(triage.memory)):
+            prune(runs_dir, triage.memory)
+        if bundler is not None and tally.groups:
+            _update_bundle(runs_dir, bundler, session.inputs, console)
+        prune_bundles(runs_dir)
+
+        console.show_summary(triage)
+        spent = terminal.time_spent(session.seconds, session.keeping_seconds, shrinks=bool(settings.shrink_seconds))
+        content = partial(overview, directory, plan, triage, spent, _describe_versions(metadata), session.shrinking)
+        has_report = console.write_file(directory / PAGE, lambda: render_overview(content()))
+        if has_report:
+            console.write_file(runs_dir / f"{settings.name}.html", lambda: redirect_to(directory))
+    return CampaignResult(
+        directory=directory,
+        plan=plan,
+        triage=triage,
+        interrupted=interrupted,
+        error=session.problem,
+        seconds=session.seconds,
+        time_summary=spent,
+        has_report=has_report,
+    )
+
+
+def _load_history(settings: CampaignSettings, console: CampaignConsole) -> tuple[Path | None, FailureDatabase]:
+    """Return the directory to resume, if any, and the failure groups of the campaign runs before it."""
+    earlier = campaigns(settings.runs_dir, settings.name)
+    if settings.resume and not earlier:
+        raise UsageError(f"no campaign named {settings.name} in {settings.runs_dir}: omit --resume to start one")
+    resumed = earlier.pop() if settings.resume else None
+    return resumed, load_failure_db(earlier, console.note)
+
+
+def _metadata(settings: CampaignSettings, resumed: Path | None, failure_db: FailureDatabase) -> CampaignMetadata:
+    plan = settings.plan
+    if not settings.has_seed:
+        plan = plan.from_seed(_first_seed(plan, resumed, failure_db))
+    metadata = CampaignMetadata(
+        name=settings.name, plan=plan, provenance=code_of(plan.tests), names=names_of(plan.tests), known=settings.known
+    )
+    if resumed is not None:
+        _require_resumable(resumed, metadata)
+    return metadata
+
+
+def _create_executor(
+    settings: CampaignSettings,
+    plan: CampaignPlan,
+    bundler: Bundler | None,
+    early: EarlyVerdicts,
+    console: CampaignConsole,
+) -> "tuple[Cluster | Pool, int]":
+    """Return the executor and the number of tests that it runs concurrently."""
+    limits = settings.limits
+    if settings.cluster is None:
+        concurrency = 1 if all(job.alone for job in plan.tests) else settings.jobs
+        return Pool(concurrency, limits, early=early), concurrency
+    from .execution.dask_pool import Cluster  # Dask is optional.
+
+    bundle = (bundler or Bundler(plan.tests, limits, console.note)).bundle
+    cluster = Cluster(
+        settings.cluster, limits, plan.tests, bundle, settings.worker_wait_seconds, early, console.complain
+    )
+    return cluster, cluster.threads
+
+
+def _describe_executor(cluster: str | None, concurrency: int) -> str:
+    if cluster is not None:
+        return f"on {cluster}"
+    return f"{concurrency} in parallel" if concurrency > 1 else "one at a time"
+
+
+def _machine_notes(plan: CampaignPlan) -> list[str]:
+    return sorted({runtime_kind_for(job.test).machine_note() for job in plan.tests} - {""})
+
+
+def _update_bundle(runs_dir: Path, bundler: Bundler, inputs: dict[str, str], console: CampaignConsole) -> None:
+    """Add the files that the runs read, and store the bundle again: a concurrent campaign may have pruned it."""
+    try:
+        bundler.extend(inputs)
+        store_bundle(runs_dir, bundler.bundle)
+    except (UsageError, RunDirectoryError) as error:
+        console.note(f"the stored bundle may be incomplete: {error}")
+
+
+def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:
+    """Return the newest saved run, preferring failures, and then groups that are not listed as known."""
+    saved = [
+        ((group.failed, not group.known, row.at, row.number), path)
+        for group in tally.groups.values()
+        for row in group.examples
+        if (path := stored_at(directory, plan, row)).is_dir()
+    ]
+    return max(saved)[1] if saved else None
+
+
+def _first_seed(plan: CampaignPlan, resumed: Path | None, failure_db: FailureDatabase) -> int:
+    """Return the default first seed. A time-limited campaign continues after the seeds of the previous one."""
+    if resumed is not None:
+        return read_about(resumed).plan.tests[0].test.seed
+    return 0 if plan.seconds is None else failure_db.next_seed
+
+
+def _require_resumable(directory: Path, current: CampaignMetadata) -> None:
+    """Raise UsageError if the tests, code or inputs have changed, because resuming would mix unrelated results."""
+    stored = read_about(directory)
+    for version in {each.splitbrain for each in stored.provenance.values()} - {__version__}:
+        raise UsageError(f"{directory}: Splitbrain {version} started that campaign: use it, or omit --resume")
+    if _comparable_jobs(stored.plan) != _comparable_jobs(current.plan):
+        raise UsageError(f"{directory}: that campaign has different configurations: omit --resume to start a new one")
+    inputs = read_inputs(directory)
+    for change in (*changes(stored.provenance, current.provenance), *changed_files(inputs, current_hashes(inputs))):
+        raise UsageError(
+            f"{directory}: {change}: check out the recorded version, or omit --resume to start a new campaign"
+        )
+
+
+def _comparable_jobs(plan: CampaignPlan) -> list[Job]:
+    """Return the jobs without their date, which advances, and `fixed`, which earlier releases did not store."""
+    return [replace(job, fixed=(), test=replace(job.test, date=SEEDED)) for job in plan.tests]
+
+
+def _describe_versions(metadata: CampaignMetadata) -> str:
+    provenance = next(iter(metadata.provenance.values()))
+    commit = "".join(f", {name} commit {commit}" for name, commit in provenance.commits.items())
+    return f"Splitbrain {provenance.splitbrain}, Python {provenance.python}{commit}"
