@@ -141,9 +141,11 @@ class RunAnalysis:
             checked = of_single_server(
                 checked, finished.history, is_stopped=bool(live_checker and live_checker.stopped)
             )
-        contacts = finished.world.servers.asked if finished.world.servers else {}
+        server_by_operation = finished.world.servers.asked if finished.world.servers else {}
         if servers:
-            checked = with_final_reads(checked, finished.history, prepared.workload.checkers, servers, contacts)
+            checked = with_final_reads(
+                checked, finished.history, prepared.workload.checkers, servers, server_by_operation
+            )
         return named_as(checked, self._recording.anomaly) if self._recording else checked
 
     def _required_fault_count(self, record: RunRecord) -> int:

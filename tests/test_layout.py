@@ -35,6 +35,9 @@ ORDERS = {
             "run_writer",
             "execution",
             "traced_rerun",
+            "run_result",
+            "run_settings",
+            "run_analysis",
             "run",
             "secondary_failures",
             "investigation",
@@ -42,7 +45,7 @@ ORDERS = {
         ),
         *("shrinking", "search", "model_checking", "campaign", "labs", "testing", "web", "cli"),
     ),
-    "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session"),
+    "bench.campaign": ("execution", "grouping", "tracking", "output", "seed_series", "session", "orchestration"),
     "bench.runtimes": (
         *(
             "actions",
@@ -66,6 +69,7 @@ MAY_LOAD_LATE = {
     "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports."),
     "checkers/verdict.py": ("reports.",),
     "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.runtimes."),
+    "bench/run_result.py": ("bench.run",),
     "bench/definition/user_files.py": ("bench.applications.",),
 }
 """The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
@@ -156,6 +160,33 @@ def test_no_files_of_histories_import_each_other_in_a_circle() -> None:
             graph.add_edges_from([(importer, each) for each in candidates if each in files][:1])
     assert graph.has_edge(("histories", "store"), ("histories", "history"))
     assert not [files for files in networkx.strongly_connected_components(graph) if len(files) > 1]
+
+
+def runtime_imports(node: ast.AST, package: str) -> Iterator[str]:
+    """Yield the dotted names that the code imports, including in functions, but not under `if TYPE_CHECKING`."""
+    if isinstance(node, ast.Import):
+        yield from (alias.name for alias in node.names)
+    elif isinstance(node, ast.ImportFrom):
+        module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+        yield from (f"{module}.{alias.name}" for alias in node.names)
+    elif not isinstance(node, ast.expr):
+        is_for_types = isinstance(node, ast.If) and getattr(node.test, "id", "") == "TYPE_CHECKING"
+        children = node.orelse if is_for_types else ast.iter_child_nodes(node)
+        for child in children:
+            yield from runtime_imports(child, package)
+
+
+def test_no_runtime_import_cycles() -> None:
+    paths = {*MODULES, *(ROOT / "splitbrain").glob("*.py")}
+    modules = {".".join(("splitbrain", *name_of(path))).removesuffix(".__init__"): path for path in paths}
+    graph = networkx.DiGraph()
+    for importer, path in modules.items():
+        package = ".".join(("splitbrain", *name_of(path)[:-1]))
+        for name in runtime_imports(ast.parse(path.read_text()), package):
+            graph.add_edge(importer, name if name in modules else name.rpartition(".")[0])
+    call_time_import = ("splitbrain.bench.runner.preparation", "splitbrain.bench.runner.suite_length")
+    assert graph.has_edge(*call_time_import)
+    assert not [cycle for cycle in networkx.strongly_connected_components(graph) if len(cycle) > 1]
 
 
 def test_nobody_writes_into_a_frozen_object() -> None:
