@@ -1,4 +1,4 @@
-"""Models define the allowed answers of each operation. Their names are loaded on first use."""
+"""Models define the allowed results of each operation. The exported names are imported lazily."""
 
 from typing import TYPE_CHECKING
 
@@ -47,7 +47,7 @@ _HOMES = {
     "mutex": "mutexes",
     "queue": "queues",
 }
-"""The module of each name. None is called as one of its names: the package would have the module in its place."""
+"""The module that defines each name. A module must not be named like an export, because it would shadow it."""
 
 
 def __getattr__(name: str) -> object:

@@ -1,4 +1,4 @@
-"""A queue without an order: `enqueue` of a value, `dequeue` → any value that is there, or nil where there is none."""
+"""An unordered queue: `enqueue` adds a value, and `dequeue` returns any stored value, or nil if there is none."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -16,7 +16,7 @@ from .values import canonical
 
 
 def unordered_queue() -> Model:
-    """A queue with `enqueue` and `dequeue`, empty at first, out of which values come in any order."""
+    """Return the model of an initially empty queue whose values may be dequeued in any order."""
     return Model(
         name="unordered-queue",
         functions=frozenset({"enqueue", "dequeue"}),
@@ -33,9 +33,9 @@ def unordered_queue() -> Model:
 
 @kind("bag")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the queue does. A state holds the values, in an order that says nothing.
+    """Apply an operation. A state is a tuple of values, sorted only to make equal states identical.
 
-    Raises OperationError where nil is enqueued: it is the answer of an empty queue.
+    Raise OperationError for an enqueue of nil, which is reserved for an empty queue.
     """
     values = cast("tuple[Value, ...]", state)
     if operation.f == "enqueue":
@@ -46,18 +46,18 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
         return ((ANY, tuple(sorted((*values, operation.input), key=lambda value: repr(canonical(value))))),)
     if not values:
         return ((None, ()),)
-    places = {canonical(value): place for place, value in enumerate(values)}.values()
-    return tuple((values[place], (*values[:place], *values[place + 1 :])) for place in places)
+    indexes = {canonical(value): index for index, value in enumerate(values)}.values()
+    return tuple((values[index], (*values[:index], *values[index + 1 :])) for index in indexes)
 
 
 SIZE: Final = ("size",)
-"""The name of the cell that says how many values there are."""
+"""The cell that holds the total number of values."""
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the cells: for each value how often it is there, and how many there are together."""
+    """Compile the operation. Each value has a cell with its count, and `SIZE` has the total."""
     if operation.f == "enqueue":
-        step((), operation)  # which raises where nil is enqueued
+        step((), operation)  # Raises an error for nil.
         return [Instruction(Opcode.ADD, canonical(operation.input), 1), Instruction(Opcode.ADD, SIZE, 1)]
     if operation.outcome != "ok":
         raise NoProgramError  # It takes any value.
@@ -68,7 +68,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
 
 
 def cells(state: tuple[Value, ...]) -> Mapping[object, object]:
-    """Their contents in a state."""
+    """Return the cell contents for a state."""
     return {**Counter(map(canonical, state)), SIZE: len(state)}
 
 

@@ -1,6 +1,6 @@
-"""A bank: `transfer` moves an amount from one account to another, `read` answers what accounts hold. No overdrafts.
+"""A bank without overdrafts: `transfer` moves an amount between accounts, and `read` returns balances.
 
-(`hold`, which sets all accounts, and `move`, which asks nobody for cover, exist in evidence only.)
+Two more operations occur only in counterexamples: `hold` sets all balances, and `move` is an unchecked transfer.
 """
 
 from collections.abc import Sequence
@@ -16,9 +16,9 @@ from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
 
 
 def bank(accounts: int, balance: int) -> Model:
-    """Accounts numbered from 0, each with that balance at first, as one object.
+    """Return the model of a bank whose accounts are numbered from 0 and start with `balance`. It is a single object.
 
-    `transfer` has the input (from, to, amount), `read` has the numbers of accounts as input.
+    The input of `transfer` is (from, to, amount), and the input of `read` is a list of account numbers.
     """
     return Model(
         name="bank",
@@ -37,7 +37,7 @@ def bank(accounts: int, balance: int) -> Model:
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the bank does with the operation."""
+    """Apply an operation to the tuple of balances."""
     assert isinstance(state, tuple)
     if operation.f == "hold":
         return ((ANY, operation.input),)
@@ -54,24 +54,24 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def program(operation: Operation, accounts: int) -> Sequence[Instruction]:
-    """What the operation does to the accounts, a cell each."""
+    """Compile the operation, with one cell per account."""
     if operation.f == "hold":
         return [Instruction(Opcode.PUT, *each) for each in enumerate(cast("tuple[int, ...]", operation.input))]
     numbers = arguments(operation, accounts)
     if operation.f == "read":
         if operation.outcome != "ok":
             return ()
-        found = operation.output
-        if not isinstance(found, tuple) or len(found) != len(numbers):
+        balances = operation.output
+        if not isinstance(balances, tuple) or len(balances) != len(numbers):
             return CANNOT
-        return [Instruction(Opcode.IS, *each) for each in zip(numbers, found, strict=True)]
+        return [Instruction(Opcode.IS, *each) for each in zip(numbers, balances, strict=True)]
     source, target, amount = numbers
-    covered = [Instruction(Opcode.LEAST, source, amount)] if operation.f == "transfer" else []
-    return [*covered, Instruction(Opcode.ADD, source, -amount), Instruction(Opcode.ADD, target, amount)]
+    funds_check = [Instruction(Opcode.LEAST, source, amount)] if operation.f == "transfer" else []
+    return [*funds_check, Instruction(Opcode.ADD, source, -amount), Instruction(Opcode.ADD, target, amount)]
 
 
 def observes(operation: Operation, mutator: Operation, accounts: int) -> bool:
-    """A read observes what moves money from or to its accounts, a transfer what may have brought what it moves."""
+    """A read observes transfers that involve its accounts. A transfer observes transfers that fund its source."""
     if mutator.f not in ("transfer", "move") or operation.f in ("hold", "move"):
         return False
     source, target, amount = arguments(mutator, accounts)
@@ -82,22 +82,22 @@ def observes(operation: Operation, mutator: Operation, accounts: int) -> bool:
 
 
 def blind(operation: Operation, accounts: int) -> Operation | None:
-    """What a read of all accounts answered, for them to hold from then on; a transfer that was certainly covered."""
-    found = operation.output
+    """Convert a transfer to a `move`, and a read of all accounts to a `hold`. Return None for other operations."""
+    output = operation.output
     if operation.f == "transfer":
         return replace(operation, f="move")
-    if operation.f != "read" or operation.outcome != "ok" or not isinstance(found, tuple):
+    if operation.f != "read" or operation.outcome != "ok" or not isinstance(output, tuple):
         return None
-    held = dict(zip(cast("tuple[int, ...]", operation.input), found, strict=False))
-    if len(held) != accounts or len(found) != len(cast("tuple[int, ...]", operation.input)):
+    balances = dict(zip(cast("tuple[int, ...]", operation.input), output, strict=False))
+    if len(balances) != accounts or len(output) != len(cast("tuple[int, ...]", operation.input)):
         return None
-    if not all(type(amount) is int for amount in held.values()):
+    if not all(type(amount) is int for amount in balances.values()):
         return None
-    return replace(operation, f="hold", input=tuple(held[account] for account in range(accounts)), output=None)
+    return replace(operation, f="hold", input=tuple(balances[account] for account in range(accounts)), output=None)
 
 
 def anomaly(total: int, accounts: int, culprit: Operation) -> Anomaly | None:
-    """Whether a read of all accounts found more or less money than there is."""
+    """Name the anomaly if the culprit read all accounts and their total is wrong."""
     held = blind(culprit, accounts) if culprit.f == "read" else None
     if held is None or sum(cast("tuple[int, ...]", held.input)) == total:
         return None
@@ -105,15 +105,15 @@ def anomaly(total: int, accounts: int, culprit: Operation) -> Anomaly | None:
 
 
 def arguments(operation: Operation, accounts: int) -> tuple[int, ...]:
-    """The input as whole numbers. Raises OperationError if it is something else, or names an account there is not."""
-    given = operation.input
-    if isinstance(given, tuple):
-        numbers = tuple(each for each in given if isinstance(each, int))
+    """Return the input as integers. Raise OperationError if it is malformed or names an unknown account."""
+    argument = operation.input
+    if isinstance(argument, tuple):
+        numbers = tuple(each for each in argument if isinstance(each, int))
         named = numbers if operation.f == "read" else numbers[:2]
-        whole = len(numbers) == len(given) and (operation.f == "read" or len(given) == 3)
-        if whole and all(0 <= account < accounts for account in named):
+        is_well_formed = len(numbers) == len(argument) and (operation.f == "read" or len(argument) == 3)
+        if is_well_formed and all(0 <= account < accounts for account in named):
             return numbers
     what = "account numbers" if operation.f == "read" else "two account numbers and an amount"
     raise OperationError(
-        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {argument!r}", operation.index
     )

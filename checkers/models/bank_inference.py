@@ -1,6 +1,6 @@
-"""Infers the accounts and first balances of a bank in a foreign history, from an option or from the reads.
+"""A bank model for imported histories. Its accounts and initial balances come from an option or from the reads.
 
-(`hold`, which sets all accounts, and `move`, which asks nobody for cover, exist in evidence only.)
+Two operations occur only in counterexamples: `hold` sets all balances, and `move` is an unchecked transfer.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -21,21 +21,21 @@ from .operation_names import renamed, with_values
 from .values import format_model_value
 
 Account: TypeAlias = "tuple[Value, int, int | None]"
-"""An account: its name, and what it holds. Of one that nobody has read: what was added to it, and the least of that."""
+"""(name, balance, None) if the balance is known, otherwise (name, net change, lowest net change so far)."""
 
 Held: TypeAlias = "tuple[tuple[Value, int], ...]"
-"""What a read found, or a `hold` sets: accounts with what they hold."""
+"""(account, amount) pairs, such as the result of a read or the input of a `hold`."""
 
 FIELDS: Final = tuple(NAMES[each].split() for each in ("source", "target", "amount"))
-"""What the fields of a transfer are called."""
+"""The accepted field names for the source, target and amount of a transfer."""
 
 
 def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> Model:
-    """The bank of somebody else's history, with any accounts, all with that balance at first, or each with its own.
+    """Return the model of a bank with arbitrary account names.
 
-    Without a balance each holds what fits the first read of it. `transfer` has the input (from, to, amount), or the
-    fields of these names; `read` answers balances by account, or in the order of the accounts in its input. With
-    `overdraft`, accounts may go below 0.
+    `balance` is one initial balance for all accounts, one per account, or None to infer each from its first read.
+    `transfer` takes (from, to, amount) as a list or as fields. `read` returns balances by account, or in the order of
+    the accounts in its input. With `overdraft`, balances may be negative.
     """
     first = {_account(name): held for name, held in balance} if isinstance(balance, tuple) else {}
     balance = 0 if isinstance(balance, tuple) else balance
@@ -65,7 +65,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         names = {name for each in operations for name, _ in (*_found(each), *_changes(each))}
         return with_hints(
             model,
-            # What a read tells of the balance at first constrains others, but without it they are as legal as with it.
+            # A read can fix an initial balance, but removing the read never makes other operations illegal.
             is_read=lambda each: each.f == "read",
             blind=lambda each: blind(each, names),
             anomaly=partial(anomaly, names),
@@ -76,7 +76,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
 
 
 class _Accounts(Struct, frozen=True):
-    """What operations do to accounts that hold the balance at first; None: nobody knows."""
+    """The transitions of a bank. `balance` is the default initial balance (None if unknown); `first` overrides it."""
 
     balance: int | None
     overdraft: bool
@@ -90,11 +90,11 @@ class _Accounts(Struct, frozen=True):
         if operation.f == "read":
             if operation.outcome != "ok":
                 return ((ANY, state),)
-            for name, found in _found(operation):
+            for name, observed in _found(operation):
                 _, held, least = accounts.get(name) or self._unused(name)
-                if found != held if least is None else found - held + least < 0 and not self.overdraft:
+                if observed != held if least is None else observed - held + least < 0 and not self.overdraft:
                     return ()
-                accounts[name] = name, found, None
+                accounts[name] = name, observed, None
             return ((ANY, _state(accounts, known)),)
         for name, change in _changes(operation):
             _, held, least = accounts.get(name) or self._unused(name)
@@ -109,7 +109,7 @@ class _Accounts(Struct, frozen=True):
         return (name, 0, 0) if self.balance is None else (name, self.first.get(name, self.balance), None)
 
     def program(self, operation: Operation) -> Sequence[Instruction]:
-        """Each account is a cell, and so is whether it is known, if it was not at first."""
+        """Compile the operation. Each account has a cell, and a second one if its initial balance is unknown."""
         unknown = self.balance is None
         credit = _credit(operation) if unknown and self.overdraft else 0
         if operation.f == "hold":
@@ -133,7 +133,10 @@ class _Accounts(Struct, frozen=True):
 
 
 def _credit(operation: Operation) -> int:
-    """An amount that programs add to all balances. They keep unknown balances above 0, and no history uses this up."""
+    """Return an offset for all balances that allows overdrafts, because bytecode keeps unknown balances nonnegative.
+
+    The offset is too large to use up. Raise NoProgramError for amounts that could exhaust it.
+    """
     pairs = cast("Held", operation.input) if operation.f == "hold" else (*_found(operation), *_changes(operation))
     if any(abs(amount) >= 2**30 for _, amount in pairs):
         raise NoProgramError
@@ -141,12 +144,12 @@ def _credit(operation: Operation) -> int:
 
 
 def _found(operation: Operation) -> Held:
-    """What the operation found on accounts, if it is a read that was answered."""
+    """Return the balances of a successful read, or () for other operations."""
     return cast("Held", operation.output) if operation.f == "read" and operation.outcome == "ok" else ()
 
 
 def _changes(operation: Operation) -> Held:
-    """What the operation adds to which accounts; nothing if it is a read, or was refused."""
+    """Return the (account, change) pairs of a transfer, or () for a read or a rejected transfer."""
     if operation.f == "read" or (operation.outcome == "ok" and operation.output is False):
         return ()
     source, target, amount = cast("tuple[Value, Value, int]", operation.input)
@@ -154,7 +157,7 @@ def _changes(operation: Operation) -> Held:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """A read observes what moves money from or to its accounts, a transfer what may have brought what it moves."""
+    """A read observes transfers that involve its accounts. A transfer observes transfers that fund its source."""
     if mutator.f not in ("transfer", "move") or operation.f not in ("transfer", "read"):
         return False
     if operation.f == "read":
@@ -164,81 +167,81 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def blind(operation: Operation, names: Set[Value]) -> Operation | None:
-    """What a read of all accounts, of these names, found, for them to hold; a transfer that was certainly covered."""
+    """Convert a transfer to a `move`, and a read of all accounts in `names` to a `hold`. Otherwise return None."""
     if operation.f == "transfer":
         return replace(operation, f="move")
-    found = _found(operation)
-    if not found or {name for name, _ in found} != names or len(found) != len(names):
+    balances = _found(operation)
+    if not balances or {name for name, _ in balances} != names or len(balances) != len(names):
         return None
-    return replace(operation, f="hold", input=found, output=None)
+    return replace(operation, f="hold", input=balances, output=None)
 
 
 def anomaly(
     names: Set[Value], culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
-    """Whether a read of all accounts found more or less money than another one."""
-    whole = [each for each in (culprit, *kept) if each.f == "read" and blind(each, names) is not None]
-    if culprit in whole:
+    """Name the anomaly if the culprit and another read of all accounts have different totals."""
+    full_reads = [each for each in (culprit, *kept) if each.f == "read" and blind(each, names) is not None]
+    if culprit in full_reads:
         total = sum(held for _, held in _found(culprit))
-        for other in whole:
-            there = sum(held for _, held in _found(other))
-            if there != total:
-                return "money appeared" if total > there else "money vanished", (other,)
+        for other in full_reads:
+            other_total = sum(held for _, held in _found(other))
+            if other_total != total:
+                return "money appeared" if total > other_total else "money vanished", (other,)
     return unnamed(culprit, kept, operations)
 
 
 def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:
-    """The accounts in the order of their names, in which the first so many are already."""
+    """Return the accounts sorted by name. The first `in_order` of them are already sorted."""
     if len(accounts) == in_order:
         return tuple(accounts.values())
     return tuple(sorted(accounts.values(), key=lambda account: repr(account[0])))
 
 
 def _plain(operation: Operation) -> Operation:
-    """The transfer as (from, to, amount); the read with pairs of account and balance. Or raises OperationError."""
+    """Normalize a transfer to (from, to, amount) and a read to (account, balance) pairs, or raise OperationError."""
     if operation.f == "transfer":
         return replace(operation, input=_transfer(operation))
     if operation.f != "read" or operation.outcome != "ok":
         return operation
-    answer, asked = operation.output, operation.input
-    if isinstance(answer, tuple) and {*map(type, answer)} == {int}:
-        return replace(operation, output=tuple(zip(_accounts(asked, len(answer)), answer, strict=True)))
-    if isinstance(answer, tuple):
-        answer = tuple(map(_pair, answer))
-        if not all(isinstance(each, tuple) and len(each) == 2 for each in answer):
-            answer = tuple(zip(_accounts(asked, len(answer)), answer, strict=True))
-        if all(isinstance(each, tuple) and type(each[1]) is int for each in answer):
-            pairs = cast("tuple[tuple[Value, int], ...]", answer)
+    output, requested = operation.output, operation.input
+    if isinstance(output, tuple) and {*map(type, output)} == {int}:
+        return replace(operation, output=tuple(zip(_accounts(requested, len(output)), output, strict=True)))
+    if isinstance(output, tuple):
+        output = tuple(map(_pair, output))
+        if not all(isinstance(each, tuple) and len(each) == 2 for each in output):
+            output = tuple(zip(_accounts(requested, len(output)), output, strict=True))
+        if all(isinstance(each, tuple) and type(each[1]) is int for each in output):
+            pairs = cast("tuple[tuple[Value, int], ...]", output)
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
     what = f"operation {operation.index}: the output of a read must be the balance of each account"
     raise OperationError(f"{what}, not {operation.output!r}", operation.index)
 
 
 @lru_cache(64)
-def _accounts(asked: Value, number: int) -> Sequence[Value]:
-    """The accounts of a list of balances: those that the read asked for, or else 0, 1, …"""
-    return [*map(_account, asked)] if isinstance(asked, tuple) and len(asked) == number else range(number)
+def _accounts(requested: Value, number: int) -> Sequence[Value]:
+    """Return the account names for a plain list of balances: the requested accounts, or otherwise 0, 1, …"""
+    return [*map(_account, requested)] if isinstance(requested, tuple) and len(requested) == number else range(number)
 
 
 def _pair(row: Any) -> Value:
-    """Account and balance of a row such as `{"id": 3, "balance": 10}`; anything else as it is."""
+    """Convert a row such as `{"id": 3, "balance": 10}` to (account, balance). Leave other values unchanged."""
     is_map = type(row) is tuple and len(row) == 2 and all(type(each) is tuple and len(each) == 2 for each in row)
     names = [stem(str(name)) for name, _ in row] if is_map else []
     return cast(Value, (row[names[0] == "balance"][1], row[names.index("balance")][1]) if "balance" in names else row)
 
 
 def _account(name: Value) -> Value:
-    """The name of an account: JSON has texts for numbers where balances stand by account."""
+    """Convert a decimal account name to an integer, because the keys of JSON objects are always strings."""
     return int(name) if isinstance(name, str) and name.isdecimal() else name
 
 
 def _transfer(operation: Operation) -> tuple[Value, Value, int]:
-    given = operation.input
-    if isinstance(given, tuple) and len(given) == 3:
-        if all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in given):
-            fields = {stem(name): value for name, value in cast("tuple[tuple[str, Value], ...]", given)}
-            given = tuple(next((fields[name] for name in names if name in fields), None) for names in FIELDS)
-        if type(given[2]) is int and None not in given:
-            return _account(given[0]), _account(given[1]), given[2]
+    arguments = operation.input
+    if isinstance(arguments, tuple) and len(arguments) == 3:
+        if all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in arguments):
+            fields = {stem(name): value for name, value in cast("tuple[tuple[str, Value], ...]", arguments)}
+            arguments = tuple(next((fields[name] for name in names if name in fields), None) for names in FIELDS)
+        if type(arguments[2]) is int and None not in arguments:
+            return _account(arguments[0]), _account(arguments[1]), arguments[2]
     what = f"operation {operation.index}: the input of a transfer must be two accounts and an amount"
     raise OperationError(f"{what}, not {operation.input!r}", operation.index)

@@ -1,10 +1,10 @@
-"""Steps of bundled models said as short programs, which native code runs a hundred times as fast as Python.
+"""Bytecode for the steps of bundled models. Native code runs it about a hundred times as fast as Python.
 
-The state is a row of cells with names, each of which holds a value. A program is what an operation does to them: it
-looks at some and changes some, one instruction after the other. Where an instruction says no, the operation cannot have
-taken effect in that state with the answer that it gave.
+The state is a set of named *cells*. Each operation compiles to a *program*: instructions that test or update cells. If
+an instruction fails, the operation cannot take effect in that state with its recorded result. For example, a transfer
+of 5 from a to b compiles to `LEAST a 5, ADD a -5, ADD b 5`.
 
-A program says nothing that the step does not: where there is no native code the step is taken, and tests compare them.
+Programs must be equivalent to the model's `step`, which is used when native code is unavailable. Tests compare them.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -20,19 +20,18 @@ from .values import same
 
 
 class Opcode(IntEnum):
-    """What an instruction does with its `cell`, in the order of `_native/cells.hpp`.
+    """The action of an instruction on its `cell`. The numbering matches `_native/cells.hpp`.
 
-    The first five only look. IS, ISNT, LEAST and MOST say no if the cell does not hold the value, does hold it, holds
-    less or more. WHERE ends the program, without a no, if the cell does not hold it.
-
-    * PUT, ADD: the cell holds the value from now on, or what it held and the value together.
-    * SWAP: the cell and the `other` exchange what they hold.
-    * APPEND: elements (see Elements) are added to the list in the cell; no if there is none.
-    * TAKE, DROP: the first element leaves the list. TAKE says no if it is not the value, DROP takes any, or none.
-    * CHANGE, COUNT: for an amount never below 0 that nobody knows at first. Until it is counted the cell holds what it
-      changed by and the `other` the least of that so far, 0 at first; from then on the amount, and 1. CHANGE adds the
-      value, and says no if it takes more than there is; COUNT does if it cannot have been the value.
-    * FAIL always says no.
+    - IS, ISNT, LEAST, MOST: fail unless the cell is ==, !=, >= or <= the value, respectively.
+    - WHERE: end the program successfully unless the cell equals the value.
+    - PUT, ADD: store the value in the cell, or add it to the cell.
+    - SWAP: exchange the contents of the cell and `other`.
+    - APPEND: append `Elements` to the list in the cell. Fail if the cell is not a list.
+    - TAKE, DROP: remove the first element. TAKE fails unless it equals the value; DROP also accepts an empty list.
+    - CHANGE, COUNT: update and read a nonnegative amount whose initial value is unknown. Before the first COUNT, the
+      cell holds the net change, and `other` its minimum so far (initially 0). Afterwards they hold the amount and 1.
+      CHANGE adds the value, and fails on an overdraft. COUNT fails if the amount cannot equal the value.
+    - FAIL: always fail.
     """
 
     IS = 0
@@ -52,7 +51,7 @@ class Opcode(IntEnum):
 
 
 class Instruction(Struct, frozen=True, gc=False):
-    """What is done, to which cell, and with what value or which other cell."""
+    """An opcode and its operands. `other` names a second cell."""
 
     do: Opcode
     cell: object = None
@@ -61,30 +60,33 @@ class Instruction(Struct, frozen=True, gc=False):
 
 
 class Elements(Struct, frozen=True):
-    """A list that elements can be added to: a tuple of any, or a text. Two are equal if their elements are."""
+    """An appendable sequence: a tuple or a string, compared by its elements."""
 
     all: "tuple[Value, ...] | str"
 
 
 def listed(value: Value, kind: type) -> "Value | Elements":
-    """The value as a cell holds it in which there are lists of this kind: tuples, or texts."""
+    """Wrap the value in `Elements` if it is an instance of `kind`, which is `tuple` or `str`."""
     return Elements(value) if isinstance(value, kind) else value  # type: ignore[arg-type]
 
 
 CANNOT: Final = (Instruction(Opcode.FAIL),)
-"""The program of an operation whose answer is possible in no state."""
+"""The program of an operation whose result is impossible in every state."""
 
 
 class NoProgramError(Exception):
-    """The operation does what no program says."""
+    """The operation cannot be expressed in bytecode."""
 
 
 class CompiledStep(Struct, frozen=True):
-    """A step of a model that can also be said as programs: to be given to a Model in the place of the step.
+    """A step function with equivalent bytecode. Pass it to `Model` as `step`.
 
-    `program(operation)` is what it did if it answered as it did; it may raise NoProgramError, and HistoryError where
-    `step` does. `cells(state)` names the cells of a state with what they hold; those that it does not name hold `rest`.
-    `agrees` is that of the model.
+    Attributes:
+        program: Compiles an operation with its recorded result. It may raise NoProgramError, and raises HistoryError
+            where `step` does.
+        cells: Returns the cell contents for a state.
+        rest: The content of all other cells.
+        agrees: The model's `agrees` function.
     """
 
     step: Callable[[Any, Operation], tuple[Step, ...]]
@@ -98,5 +100,5 @@ class CompiledStep(Struct, frozen=True):
 
     @property
     def original(self) -> object:
-        """The step function that says which kind of object this is."""
+        """The underlying step function, which identifies the model's kind (see step_kinds.py)."""
         return self.step

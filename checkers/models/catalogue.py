@@ -1,7 +1,6 @@
-"""The names that `--model` takes, with their arguments: models, and checkers of collections.
+"""The models and data type checkers that `--model` accepts, and the parsing of their arguments.
 
-Models are exact. The checkers are quick, and need no answer to every question. A new one is one more line of MODELS, or
-of CHECKERS.
+Models are exact. Checkers are faster, but detect only specific anomalies. Register new ones in MODELS or CHECKERS.
 """
 
 from collections.abc import Callable, Mapping
@@ -23,7 +22,7 @@ from .model import Model
 
 
 def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
-    """For names such as `register:0`: a function that makes the model from its initial value, written in JSON."""
+    """Return a factory that builds the model at `home` from a JSON initial value, as in `register:0`."""
 
     def told(text: str) -> Model:
         initial, make = _first(text, integer), resolve(home, __package__)
@@ -35,21 +34,22 @@ def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
 
 
 def _first(text: str, integer: bool) -> Any:
-    """The first value in a text of JSON, or a dictionary with one for each key."""
+    """Parse a JSON initial value. An object becomes a dictionary with one value per key."""
     try:
-        found = msgspec.json.decode(text)
+        decoded = msgspec.json.decode(text)
         values = {
-            key: to_value(each) for key, each in (found if found and isinstance(found, dict) else {"": found}).items()
+            key: to_value(each)
+            for key, each in (decoded if decoded and isinstance(decoded, dict) else {"": decoded}).items()
         }
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
         raise UsageError("the initial value of a model must be JSON, as in register:0") from None
     if integer and {*map(type, values.values())} - {int}:
         raise UsageError("the initial value of a counter or an account must be an integer")
-    return values if isinstance(found, dict) else values[""]
+    return values if isinstance(decoded, dict) else values[""]
 
 
 def bank(text: str) -> Model:
-    """A bank from the text after its name: first balances, `overdraft`, or both with a comma between them."""
+    """Build a bank from its argument: initial balances, `overdraft`, or both separated by a comma."""
     balance = None if text == "overdraft" else _first(text.removesuffix(",overdraft"), integer=True)
     balance = tuple(balance.items()) if isinstance(balance, dict) else balance
     model: Model = resolve(".bank_inference:bank_of", __package__)(balance, overdraft=text.endswith("overdraft"))
@@ -57,24 +57,24 @@ def bank(text: str) -> Model:
 
 
 def lock(home: str, anybody: str = "") -> Callable[[str], Model]:
-    """For names such as `mutex:single`: a function that makes the lock from the words after its name.
+    """Return a factory that builds a lock model from comma-separated options, as in `mutex:single`.
 
-    `single`: all operations are on one lock; `anybody`: any process may release it.
+    With `single`, all operations use one lock. With `anybody`, any process may release it.
     """
     return lambda text: _lock(text, resolve(home, __package__), resolve(anybody, __package__) if anybody else None)
 
 
 def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | None = None) -> Model:
-    words = {"single": "one lock for all values", **({"anybody": "may release it"} if anybody else {})}
-    said = text.split(",")
-    if not words.keys() >= {*said}:
-        raise UsageError(f"this lock accepts: {', '.join(f'{word} ({why})' for word, why in words.items())}")
-    model = anybody() if anybody and "anybody" in said else make()
-    return replace(model, adapt=resolve(".lock_names:single", __package__)) if "single" in said else model
+    allowed = {"single": "one lock for all values", **({"anybody": "may release it"} if anybody else {})}
+    options = text.split(",")
+    if not allowed.keys() >= {*options}:
+        raise UsageError(f"this lock accepts: {', '.join(f'{word} ({why})' for word, why in allowed.items())}")
+    model = anybody() if anybody and "anybody" in options else make()
+    return replace(model, adapt=resolve(".lock_names:single", __package__)) if "single" in options else model
 
 
 def permits(text: str) -> Model:
-    """A semaphore from the number of its permits, and perhaps more words."""
+    """Build a semaphore from its argument: the number of permits, optionally followed by lock options."""
     number, comma, words = text.partition(",")
     if not number.isdecimal() or not int(number):
         raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
@@ -83,10 +83,13 @@ def permits(text: str) -> Model:
 
 
 class ModelKind(Struct, frozen=True):
-    """How to make a model: `make()`, or `told(text)` with the text after its name, as in `register:0`.
+    """A catalogue entry for a model.
 
-    `home` names the function that makes it, `suits` that which says whether the answers of a history can be those of
-    this model; without it the model is never inferred.
+    Attributes:
+        home: The `module:attribute` of its factory.
+        told: Builds the model from the argument after its name, as in `register:0`. None if it takes no argument.
+        suits: The `module:attribute` of a predicate that tests whether a history's values fit the model. Without one,
+            the model is never inferred.
     """
 
     home: str
@@ -94,7 +97,7 @@ class ModelKind(Struct, frozen=True):
     suits: str = ""
 
     def make(self) -> Model:
-        """The model, holding nothing at first."""
+        """Build the model with its default initial state."""
         model: Model = resolve(self.home, __package__)()
         return model
 
@@ -132,13 +135,13 @@ MODELS: Final[Mapping[str, ModelKind]] = {
     ),
     "cas-register0": ModelKind(".knossos:cas_register0"),
 }
-"""In the order in which they are tried on a history."""
+"""The models by name, in the order in which inference tries them."""
 
 
 class CheckerKind(Struct, frozen=True):
-    """A checker: its home, the names of the operations that it looks at, and what it finds.
+    """A catalogue entry for a checker: its `module:attribute`, its operation names and the anomalies that it finds.
 
-    `words` are what may be said after its name, each with the option that it sets.
+    `words` maps each option that may follow its name to keyword arguments for its factory.
     """
 
     home: str
@@ -147,9 +150,9 @@ class CheckerKind(Struct, frozen=True):
     words: Mapping[str, Mapping[str, Any]] = {}
 
     def make(self, word: str = "") -> Checker:
-        """The checker, with the option that the word sets."""
-        found = resolve(self.home, __package__)
-        checker: Checker = found(**self.words.get(word, {})) if callable(found) else found
+        """Build the checker with the option `word`."""
+        target = resolve(self.home, __package__)
+        checker: Checker = target(**self.words.get(word, {})) if callable(target) else target
         return checker
 
 
@@ -182,16 +185,16 @@ CHECKERS: Final[Mapping[str, CheckerKind]] = {
 }
 
 NAMES: Final = (*MODELS, *CHECKERS)
-"""All that `splitbrain check --model` takes."""
+"""All names that `splitbrain check --model` accepts."""
 
 ALIASES: Final = {"fifo-queue": "queue", "lock": "mutex", "map": "kv"}
-"""What others call some of them."""
+"""Model names used by other tools."""
 
 
 def by_name(name: str) -> Model:
-    """The model of that name, such as `register`, or `register:0` for one that holds 0 at first, any value in JSON.
+    """Return the named model, such as `register`, or `register:0` with a JSON initial value.
 
-    Raises UsageError, naming the models there are.
+    Raise UsageError for an unknown name or an invalid argument.
     """
     kind, colon, text = name.partition(":")
     kind = ALIASES.get(kind, kind)
@@ -199,33 +202,30 @@ def by_name(name: str) -> Model:
         raise UsageError(f"no model named {kind!r}: choose one of {', '.join(NAMES)}")
     if not colon:
         return MODELS[kind].make()
-    told = MODELS[kind].told
-    if told is None:
+    factory = MODELS[kind].told
+    if factory is None:
         others = ", ".join(other for other, each in MODELS.items() if each.told)
         raise UsageError(f"the model {kind} takes no argument; these models do: {others}")
     try:
-        return replace(told(text), name=f"{kind}:{text}")
+        return replace(factory(text), name=f"{kind}:{text}")
     except UsageError as error:
         raise UsageError(f"{name!r}: {error}") from None
 
 
 def named(name: str) -> Model | Checker:
-    """The model or the checker of that name, such as `set-full`, or `set-full:linearizable`.
-
-    Raises UsageError if there is none.
-    """
+    """Return the named model or checker, such as `set-full:linearizable`. Raise UsageError if there is none."""
     kind, colon, word = name.partition(":")
     if kind not in CHECKERS:
         return by_name(name)
     words = CHECKERS[kind].words
     if colon and word not in words:
-        said = " or ".join(f"{kind}:{other}" for other in words) or f"{kind} alone"
-        raise UsageError(f"no checker named {name!r}: use {said}")
+        choices = " or ".join(f"{kind}:{other}" for other in words) or f"{kind} alone"
+        raise UsageError(f"no checker named {name!r}: use {choices}")
     return CHECKERS[kind].make(word)
 
 
 def model_of(given: object) -> Model:
-    """The model that a user gave, as a `Model` or by its name. Raises UsageError for anything else."""
+    """Resolve a `Model` or a model name. Raise UsageError for anything else."""
     if isinstance(given, str):
         return by_name(given)
     if not isinstance(given, Model):
@@ -238,4 +238,4 @@ ADVICE: Final = "choose a model with --model (see `splitbrain list models`)"
 
 
 class NoModelError(UsageError):
-    """Nobody says what the objects of a history are, and their operations do not tell."""
+    """No model was specified, and none can be inferred from the operations."""

@@ -1,4 +1,4 @@
-"""Recorded lists and objects as a user's model sees them: tuples that are equal to lists and dictionaries too."""
+"""Tuple subclasses that let a custom model treat recorded values as lists and dictionaries."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -7,7 +7,7 @@ from splitbrain.histories.operation import Value
 
 
 class Items(tuple[Any, ...]):
-    """A list of a history."""
+    """A recorded list. It compares equal to both tuples and lists."""
 
     def __eq__(self, other: object) -> bool:
         return tuple.__eq__(self, tuple(other) if isinstance(other, list) else other)
@@ -19,7 +19,7 @@ class Items(tuple[Any, ...]):
 
 
 class Fields(Items):
-    """An object, which a history keeps as its sorted pairs. It can be read like a dictionary: `answer["holder"]`."""
+    """A recorded object, stored as sorted pairs. It can be read like a dictionary: `output["holder"]`."""
 
     def __eq__(self, other: object) -> bool:
         return dict(self.items()) == other if isinstance(other, Mapping) else super().__eq__(other)
@@ -46,7 +46,7 @@ class Fields(Items):
 
 
 def in_containers(value: Value) -> Value:
-    """The value with `Items` or `Fields` for each tuple in it."""
+    """Recursively convert each tuple in the value to `Items` or `Fields`."""
     if not isinstance(value, tuple):
         return value
     are_pairs = all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in value)

@@ -1,4 +1,4 @@
-"""Explains what is wrong with a user's own model, after a check with it has failed with an exception."""
+"""Diagnoses a custom model after a check with it has raised an exception."""
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -10,18 +10,18 @@ from splitbrain.histories.operation import Operation
 from .model import Model, State, describe
 
 MOST_STATES: Final = 1000
-"""How many states are tried."""
+"""The diagnosis stops after reaching this many states."""
 FORM: Final = "return a tuple of (allowed output, next state) pairs, as in ((None, state),)"
 
 
 def misstep(model: Model, operations: Iterable[Operation]) -> str:
-    """What the model's `step` does against its contract, in a sentence; "" if it keeps it, or raises by itself."""
-    with suppress(ValueError):  # some functions do not tell what they take
-        takes = signature(model.step)
+    """Describe how `step` violates its contract. Return "" if no violation is found or `step` raises an exception."""
+    with suppress(ValueError):  # Some callables have no inspectable signature.
+        parameters = signature(model.step)
         try:
-            takes.bind(None, None)
+            parameters.bind(None, None)
         except TypeError:
-            return f"the step of the model {model.name} takes {takes}: it must accept a state and an operation"
+            return f"the step of the model {model.name} takes {parameters}: it must accept a state and an operation"
     states: set[State] = {model.initial}
     for operation in operations:
         for state in [*states]:
@@ -29,9 +29,11 @@ def misstep(model: Model, operations: Iterable[Operation]) -> str:
                 steps = model.step(state, operation)
             except Exception:
                 return ""
-            wrong = _wrong(steps)
-            if wrong:
-                return f"the step of the model {model.name} returned {steps!r:.100} for {describe(operation)}: {wrong}"
+            problem = _wrong(steps)
+            if problem:
+                return (
+                    f"the step of the model {model.name} returned {steps!r:.100} for {describe(operation)}: {problem}"
+                )
             states.update(step[1] for step in steps)
         if len(states) > MOST_STATES:
             break

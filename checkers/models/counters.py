@@ -1,6 +1,6 @@
-"""A counter: `add` of an integer, `inc` and `decr` (by 1 if nothing is given), `read` → the sum of all.
+"""A counter: `add` takes an integer, `inc` and `decr` default to 1, and `read` returns the sum.
 
-Those that change it may answer the new sum. (A `set` to a sum exists in evidence only: what a read proves.)
+An update may return the new sum. `set` occurs only in counterexamples, where it replaces an observation of the sum.
 """
 
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ def counter(initial: int = 0) -> Model:
 
 @kind("counter")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the counter does."""
+    """Apply an operation to the sum."""
     if operation.f == "read":
         return ((state, state),)
     if operation.f == "set":
@@ -47,20 +47,20 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the sum, the only cell."""
-    found = [Instruction(Opcode.IS, 0, operation.output)] if operation.outcome == "ok" else []
+    """Compile the operation. Cell 0 holds the sum."""
+    output_check = [Instruction(Opcode.IS, 0, operation.output)] if operation.outcome == "ok" else []
     if operation.f == "read":
-        return found
+        return output_check
     if operation.f == "set":
         return [Instruction(Opcode.PUT, 0, operation.input)]
-    return [Instruction(Opcode.ADD, 0, change(operation)), *(found if operation.output is not None else ())]
+    return [Instruction(Opcode.ADD, 0, change(operation)), *(output_check if operation.output is not None else ())]
 
 
 PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: state})
 
 
 def change(operation: Operation) -> int:
-    """By how much the operation changes the sum. Raises OperationError if its input is no integer."""
+    """Return the signed amount of an update. Raise OperationError if its input is not an integer."""
     amount = operation.input
     if amount is None and operation.f != "add":
         amount = 1
@@ -71,12 +71,12 @@ def change(operation: Operation) -> int:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An operation that answered the sum observes every change."""
+    """An operation that returns the sum observes every update."""
     return _answered(operation) and mutator.f != "read"
 
 
 def blind(operation: Operation) -> Operation | None:
-    """A `set` to the sum that was answered."""
+    """Return a `set` of the sum that the operation returned, or None if it returned none."""
     if operation.outcome != "ok" or not _answered(operation) or type(operation.output) is not int:
         return None
     return replace(operation, f="set", input=operation.output, output=None)

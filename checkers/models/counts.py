@@ -1,7 +1,7 @@
-"""Makes a bundled model judge the counts that changes answer, as those of Redis do.
+"""Extends bundled models to check the counts that updates return, as in Redis.
 
-`add` and `put` answer 1 if the element or the key was new, and `delete` if the key was there; else they answer 0.
-`append`, `enqueue` and `push` answer the new length.
+`add` and `put` return 1 if the element or key was new, and `delete` returns 1 if the key existed. Otherwise they return
+0. `append`, `enqueue` and `push` return the new length.
 """
 
 from collections.abc import Hashable, Sequence, Set
@@ -22,13 +22,13 @@ from .queues import PROGRAMMED
 from .values import canonical, same
 
 NEAR: Final = 8
-"""With how many values at the end of a queue a new one is compared. This changes only the time of a search."""
+"""The number of values at the tail of a queue that a new value is compared with. It affects only the search time."""
 
 _OF_KEYS: Final = frozenset(("put", "write", "delete", "append"))
 
 
 def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Adapted:
-    """The same as `model.adapt`, where the operations of these names answer counts."""
+    """Adapt the history like `model.adapt`, but check the results of the operations in `counting` as counts."""
     adapted = model.adapt(model, history)
     if counting == {"add"} and history.initial is None and _are_all_new(history):
         return adapted
@@ -42,7 +42,7 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
     counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
 
     def counted(each: Operation) -> Operation:
-        """A register has made a plain write of each delete, and other writes may answer numbers that are no counts."""
+        """Restore the count that adaptation removed from a delete, and drop numeric results that are not counts."""
         has_number = each.index in counts or (each.f in changes and isinstance(each.output, int))
         return structs.replace(each, output=counts.get(each.index)) if has_number else each
 
@@ -50,14 +50,14 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
 
 
 def _are_all_new(history: History) -> bool:
-    """Whether each element is added once, and no answer denies it. Then the quick engine for sets can decide."""
+    """Return whether all adds are distinct and none reports otherwise, so that the fast set engine can be used."""
     adds = [each for each in history if each.f == "add" and each.outcome != "fail"]
     are_distinct = len({canonical((each.key, each.input)) for each in adds}) == len(adds)
     return are_distinct and all(each.output in (1, None) for each in adds)
 
 
 def _counting(model: Model, changes: Set[str]) -> Model:
-    """The model without its hints for writes, because a write that answers a count observes all before it."""
+    """Return a model that checks counts. It has no write hints, because a count observes all earlier writes."""
 
     def has_count(operation: Operation) -> bool:
         return operation.f in changes and type(operation.output) is int
@@ -68,8 +68,8 @@ def _counting(model: Model, changes: Set[str]) -> Model:
         states = model.after(state, structs.replace(operation, output=None))
         return tuple((count, after) for after in states for count in _counts(model, operation, state, after))
 
-    def agrees(answered: Value, allowed: Hashable) -> bool:
-        return same(answered, allowed) if type(allowed) is int else model.agrees(answered, allowed)
+    def agrees(output: Value, allowed: Hashable) -> bool:
+        return same(output, allowed) if type(allowed) is int else model.agrees(output, allowed)
 
     return Model(
         model.name,
@@ -84,22 +84,22 @@ def _counting(model: Model, changes: Set[str]) -> Model:
 
 
 def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
-    """A queue that refuses at once an order of enqueues which the dequeues will contradict, if values are unique.
+    """Return a queue model that prunes enqueue orders which later dequeues contradict, if values are unique.
 
-    Otherwise the search carries each order of concurrent enqueues along until their values come out. For the same
-    reason, all values that nobody is seen to take count as one.
+    Otherwise the search keeps every order of concurrent enqueues until their values are dequeued. For the same reason,
+    all values that no dequeue returns are treated as equal.
     """
     added = [canonical(each.input) for each in operations if each.f == "enqueue"]
     dequeues = [each for each in operations if each.f == "dequeue"]
     takers = {canonical(each.output): each for each in dequeues if each.outcome == "ok"}
-    unanswered = [each for each in dequeues if each.outcome == "info"]
+    indeterminate = [each for each in dequeues if each.outcome == "info"]
     never_taken = next(
         (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in takers), None
     )
 
     def may_leave_first(value: Value, taker: Operation) -> bool:
         own = takers.get(canonical(value))
-        return not taker.precedes(own) if own else not all(map(taker.precedes, unanswered))
+        return not taker.precedes(own) if own else not all(map(taker.precedes, indeterminate))
 
     def step(state: Any, operation: Operation) -> tuple[Step, ...]:
         if operation.f == "enqueue":
@@ -113,7 +113,7 @@ def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Mode
 
 
 def _counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
-    """The counts that a change may answer between two states."""
+    """Return the counts that an update may return for the transition from `before` to `after`."""
     if change.f in ("enqueue", "push"):
         return {len(after[0] if isinstance(model.step, InTurn) else after)}
     if isinstance(before, Stored):
@@ -125,6 +125,7 @@ def _counts(model: Model, change: Operation, before: State, after: Any) -> set[i
         return {len(new) - len(old)}
     if change.f == "append":
         return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
-    was_there = {0} if old is None else {0, 1} if before == model.initial else {1}  # a first value may stand for none
+    # The initial value may represent a missing key.
+    was_there = {0} if old is None else {0, 1} if before == model.initial else {1}
     is_delete = change.f == "delete" or new is None or after == model.initial
     return was_there if is_delete else {1 - each for each in was_there}

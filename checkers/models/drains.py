@@ -1,4 +1,4 @@
-"""`drain` of a queue: who drains it dequeues until it is empty, and others may do so meanwhile."""
+"""Expands a queue's `drain` into dequeues. A drain is not atomic, so other operations may interleave with it."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
@@ -16,55 +16,55 @@ from .model import Adapted, Model, State, Step
 from .operation_names import functions
 
 Event: TypeAlias = tuple[int, int, int, bool]
-"""Position of the drain or of the operation, place within it, number of the operation, and whether it returns."""
+"""(original event position, offset within a drain, index in the new operation list, whether it is a return)."""
 
 
 class Turn(Struct, frozen=True):
-    """The place of a dequeue among those of its drain, from 1 on. `drain` is the number of that operation."""
+    """The position of a dequeue within its drain, counted from 1. `drain` is the drain's operation index."""
 
     drain: int
     place: int
 
 
 Turns: TypeAlias = Mapping[int, Turn]
-"""The dequeues that have a turn, by their numbers."""
+"""The turns of the dequeues whose order the model enforces, by operation index."""
 
 Reached: TypeAlias = tuple[tuple[int, int], ...]
 """The last turn of each drain that has begun."""
 
 
 def as_dequeues(model: Model, history: History) -> Adapted:
-    """The history with the dequeues that each drain consists of, the last of which found nothing.
+    """Replace each drain with a sequence of dequeues, the last of which finds the queue empty.
 
-    They come one after another. Where other operations happened meanwhile, positions cannot say so: then the model
-    keeps the order. A drain of unknown outcome may have taken whatever nobody else got.
+    If other events occurred during the drain, event positions cannot express that sequence, so the returned model
+    enforces it. A drain with an unknown outcome may have taken all elements that no other operation returned.
     """
     if "drain" not in functions(history):
         return Adapted(model, history)
     numbers = count(1 + max(each.index for each in history.operations))
-    left = _left_over(history.operations)
+    leftover_count = _left_over(history.operations)
     operations: list[Operation] = []
     events: list[Event] = []
     turns: dict[int, Turn] = {}
     for operation in history.operations:
-        parts = [operation] if operation.f != "drain" else list(_parts(operation, numbers, left))
-        alone = operation.return_ == operation.call + 1
-        if len(parts) > 1 and operation.outcome == "ok" and not alone:
-            turns |= {part.index: Turn(operation.index, place) for place, part in enumerate(parts, 1)}
-        for place, part in enumerate(parts):
-            begin, end = (2 * place, 2 * place + 1) if alone else (0, 0)
+        parts = [operation] if operation.f != "drain" else list(_parts(operation, numbers, leftover_count))
+        is_uninterrupted = operation.return_ == operation.call + 1
+        if len(parts) > 1 and operation.outcome == "ok" and not is_uninterrupted:
+            turns |= {part.index: Turn(operation.index, offset) for offset, part in enumerate(parts, 1)}
+        for offset, part in enumerate(parts):
+            begin, end = (2 * offset, 2 * offset + 1) if is_uninterrupted else (0, 0)
             events.append((operation.call, begin, len(operations), False))
             if part.return_ is not None:
-                events.append((operation.call if alone else part.return_, end, len(operations), True))
+                events.append((operation.call if is_uninterrupted else part.return_, end, len(operations), True))
             operations.append(part)
     return Adapted(in_turn(model, turns) if turns else model, history.with_operations(_in_order(operations, events)))
 
 
 class InTurn(CompiledStep, frozen=True, kw_only=True, eq=False):
-    """The step of a queue on which the dequeues of one drain take effect in their order.
+    """A queue step that applies the dequeues of each drain in order.
 
-    Its state also has the last turn of each drain. After it come later ones only, but not all of them: so a sequence
-    stays legal where operations are left out, as far as the queue's own step, `plain`, lets them go.
+    The state includes each drain's last turn. Turns must increase but may be skipped, so removing operations keeps a
+    sequence legal whenever it does so under the underlying step, `plain`.
     """
 
     plain: CompiledStep
@@ -76,7 +76,7 @@ class InTurn(CompiledStep, frozen=True, kw_only=True, eq=False):
 
 
 def in_turn(model: Model, turns: Turns) -> Model:
-    """The model of a queue, with the turns of its dequeues."""
+    """Return the queue model, extended to enforce `turns`."""
     plain = cast("CompiledStep", model.step)
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
@@ -123,20 +123,20 @@ def _parts(drain: Operation, numbers: Iterator[int], left: int) -> Iterator[Oper
 
 
 def _left_over(operations: Sequence[Operation]) -> int:
-    """How many elements that may have been enqueued nobody got."""
-    got = 0
+    """Count the elements that may have been enqueued but were never returned."""
+    returned = 0
     for each in operations:
         if each.outcome == "ok" and each.f == "drain" and isinstance(each.output, tuple):
-            got += len(each.output)
-        got += each.f == "dequeue" and each.outcome == "ok" and each.output is not None
-    return max(0, sum(each.f == "enqueue" and each.outcome != "fail" for each in operations) - got)
+            returned += len(each.output)
+        returned += each.f == "dequeue" and each.outcome == "ok" and each.output is not None
+    return max(0, sum(each.f == "enqueue" and each.outcome != "fail" for each in operations) - returned)
 
 
 def _in_order(operations: list[Operation], events: list[Event]) -> list[Operation]:
-    """The operations by their calls, at positions of the same order as the events; equal ones stay equal."""
-    ranks = {place: rank for rank, place in enumerate(sorted({event[:2] for event in events}))}
-    for position, place, number, returns in events:
-        rank = ranks[position, place]
+    """Renumber the call and return positions by event order, preserving ties, and sort the operations by call."""
+    ranks = {offset: rank for rank, offset in enumerate(sorted({event[:2] for event in events}))}
+    for position, offset, number, is_return in events:
+        rank = ranks[position, offset]
         operation = operations[number]
-        operations[number] = replace(operation, return_=rank) if returns else replace(operation, call=rank)
+        operations[number] = replace(operation, return_=rank) if is_return else replace(operation, call=rank)
     return sorted(operations, key=lambda each: each.call)

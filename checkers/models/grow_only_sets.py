@@ -16,7 +16,7 @@ from .values import canonical, format_model_value
 
 
 def grow_only_set() -> Model:
-    """A set with `add` and `read`, empty at first. Adding an element that is there changes nothing."""
+    """Return the model of an initially empty set with `add` and `read`. Adding an existing element has no effect."""
     return Model(
         name="set",
         functions=frozenset({"add", "read"}),
@@ -46,7 +46,7 @@ def adapt(model: Model, history: History) -> Adapted:
 
 @kind("set")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the set does. A state is the frozenset of the elements, each in `canonical` form."""
+    """Apply an operation. A state is a frozenset of elements in `canonical` form."""
     if operation.f == "read":
         return ((state, state),)
     elements = cast("frozenset[Hashable]", state)
@@ -55,7 +55,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def agrees(answered: Value, allowed: Hashable) -> bool:
-    """Whether the answer holds exactly the elements of the state, each once."""
+    """Return whether the result lists each element of the state exactly once, and nothing else."""
     assert isinstance(allowed, frozenset)
     return isinstance(answered, tuple) and len(answered) == len(allowed) and elements_of(answered) == allowed
 
@@ -73,7 +73,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def narrowed(operation: Operation, elements: Set[Hashable]) -> Operation | None:
-    """A read as if it had found only those of the elements that it found; an add only of one of them."""
+    """Restrict a read's result to `elements`. Return None for an add of any other element."""
     if operation.f == "add":
         return operation if canonical(operation.input) in elements else None
     if not isinstance(operation.output, tuple):
@@ -82,21 +82,21 @@ def narrowed(operation: Operation, elements: Set[Hashable]) -> Operation | None:
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """Whether a refused element was read."""
+    """Name the anomaly: a failed add that took effect, a stale read or a lost element."""
     if culprit.f == "read" and isinstance(culprit.output, tuple):
         added = elements_of(each.input for each in operations if each.f == "add" and each.outcome != "fail")
-        nobodys = elements_of(culprit.output) - added
-        refused = [
+        never_added = elements_of(culprit.output) - added
+        failed_adds = [
             each
             for each in operations
-            if each.f == "add" and each.outcome == "fail" and canonical(each.input) in nobodys
+            if each.f == "add" and each.outcome == "fail" and canonical(each.input) in never_added
         ]
-        if refused:
-            return "refused, yet visible", tuple(refused[:3])
-        found = elements_of(culprit.output)
-        missing = {canonical(each.input) for each in kept if each.f == "add" and each.precedes(culprit)} - found
+        if failed_adds:
+            return "refused, yet visible", tuple(failed_adds[:3])
+        returned = elements_of(culprit.output)
+        missing = {canonical(each.input) for each in kept if each.f == "add" and each.precedes(culprit)} - returned
         if missing:
             since = [each.output for each in operations if each.f == "read" and not each.precedes(culprit)]
-            again = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)
-            return ("stale read" if again else "lost element"), ()
+            reappears = any(isinstance(each, tuple) and missing & elements_of(each) for each in since)
+            return ("stale read" if reappears else "lost element"), ()
     return unnamed(culprit, kept, operations)

@@ -1,4 +1,4 @@
-"""Gives first values to models: one for all keys, or one for each, as in `register:{"x": 5, "y": 6}`."""
+"""Sets a model's initial values: one for all keys, or one per key, as in `register:{"x": 5, "y": 6}`."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -19,9 +19,9 @@ from .registers import as_cas
 from .values import canonical, same
 
 _NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "objects", "bank")
-"""Models that take first values after their name."""
+"""The models that accept initial values after their name."""
 OF_VALUES: Final = ("register", "cas-register", "rmw-register", "kv")
-"""Those of them in which a missing key reads as the first value."""
+"""The models in which a missing key reads as the initial value."""
 _COLLECTIONS: Final = {
     "set": "add",
     "queue": "enqueue",
@@ -29,56 +29,60 @@ _COLLECTIONS: Final = {
     "stack": "push",
     "priority-queue": "push",
 }
-"""Models whose first value is a list, each with the operation that puts an element in."""
+"""The models whose initial value is a list, each with the operation that inserts an element."""
 
 _UNTOUCHED: Final = frozenset({"first value"})
-"""The state of a key that holds its first value. A model has one initial state, so `step` looks up the value."""
+"""The state of a key that holds its initial value. A model has one initial state, so `step` looks up the value."""
 
 
 def model_with(model: Model, history: History) -> Model:
-    """The model in which objects hold `history.initial` at first. Raises UsageError if they cannot."""
-    kind, _, said = model.name.partition(":")
+    """Return the model with `history.initial` as its initial values. Raise UsageError if it cannot accept them."""
+    kind, _, argument = model.name.partition(":")
     initial, text = history.initial, as_json(history.initial)
-    each = of_keys(initial)
-    if kind in _NAMED and said in ("", "overdraft", text):
-        found = by_name(f"{kind}:{text}{',overdraft' if said == 'overdraft' else ''}")
+    per_key = of_keys(initial)
+    if kind in _NAMED and argument in ("", "overdraft", text):
+        initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
         may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
-        return with_missing_keys(found, initial) if may_be_missing and each is None and not said else found
+        return (
+            with_missing_keys(initialized, initial)
+            if may_be_missing and per_key is None and not argument
+            else initialized
+        )
     if kind in _NAMED:
         raise UsageError(f"the model {model.name} already has different initial values: specify them only once")
     if kind == "multi-register":
         keys = {canonical(key): key for operation in history for _, key, _ in steps(operation)}.values()
         held = ((key, value) for key in sorted(keys, key=repr) if (value := first_of(initial, key)) is not None)
         return replace(model, name=f"{kind} holding {text}", initial=tuple(held))
-    if kind == "transactions" and each is None:
+    if kind == "transactions" and per_key is None:
         from .transactions import transactions
 
         return transactions(initial)
     if kind not in _COLLECTIONS:
         raise UsageError(f"the model {model.name} does not accept these initial values")
-    # The hints of a collection take for granted that some operation has put each element in.
+    # A collection's hints assume that an operation inserted each element, so they are disabled.
     plain = replace(
         model, name=f"{model.name} holding {text}", observes=lambda *_: True, marks=Model.marks, narrowed=None
     )
-    if each is None:
+    if per_key is None:
         return replace(plain, initial=_filled(model, initial))
-    return _with_states(plain, {key: _filled(model, value) for key, value in each.items()})
+    return _with_states(plain, {key: _filled(model, value) for key, value in per_key.items()})
 
 
 def with_missing_keys(model: Model, initial: Value) -> Model:
-    """The model in which a delete leaves nothing. By itself, `kv:5` takes a missing key for one that holds 5."""
+    """Return a variant in which a delete removes the value. Plain `kv:5` reads a missing key as 5."""
 
     def adapt(own: Model, history: History) -> Adapted:
         if "append" in functions(history):
             return _store(own, history, dict.fromkeys((str(each.key) for each in history), initial))
-        found = outputs_of(history, "get") | outputs_of(history, "read")
-        nothing = "" if model.name.startswith("kv") and "" in found and None not in found else None
+        outputs = outputs_of(history, "get") | outputs_of(history, "read")
+        absent_value = "" if model.name.startswith("kv") and "" in outputs and None not in outputs else None
         write = "put" if "put" in model.functions else "write"
 
         def worded(each: Operation) -> Operation:
             if each.f == "delete":
-                return structs.replace(each, f=write, input=nothing, output=None)
-            return as_cas(each, nothing) if each.f == "create" else each
+                return structs.replace(each, f=write, input=absent_value, output=None)
+            return as_cas(each, absent_value) if each.f == "create" else each
 
         return model.adapt(own, map_operations(history, worded))
 
@@ -86,14 +90,14 @@ def with_missing_keys(model: Model, initial: Value) -> Model:
 
 
 def elements(name: str, value: Value) -> tuple[Value, ...]:
-    """The elements of the first value of a collection. Raises UsageError if it is no list."""
+    """Return a collection's initial elements. Raise UsageError unless the value is None or a list without nulls."""
     if value is not None and (not isinstance(value, tuple) or None in value):
         raise UsageError(f"the initial value of a {name} must be a list of elements, as in [1,2]")
     return value or ()
 
 
 def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
-    """The model that `make(value)` gives, with these first values. Other keys begin as those of `make()` do."""
+    """Build a model in which each key of `first` starts as in `make(value)`, and other keys as in `make()`."""
     plain = make()
     if plain.name == "kv":
         return replace(plain, adapt=lambda model, history: _store(model, history, first))
@@ -102,7 +106,7 @@ def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
 
 
 def _filled(model: Model, value: Value) -> State:
-    """The state of a collection into which these elements were put, one after the other."""
+    """Return the state of a collection after inserting the elements of `value` in order."""
     kind, state = model.name.partition(":")[0], model.initial
     for element in elements(kind, value):
         (state,) = model.after(state, Operation(process=0, f=_COLLECTIONS[kind], input=element, call=0))

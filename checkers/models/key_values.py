@@ -1,6 +1,6 @@
-"""A string per key: `put` replaces it, `append` adds to it (and may answer the new string), `get` answers it.
+"""One string per key: `put` replaces it, `append` extends it (and may return the result), and `get` returns it.
 
-A history from elsewhere may hold other values, delete keys, and read null or "" where nothing was put: see `adapt`.
+Imported histories may also store other types, delete keys, and read a missing key as null or "". See `_adapted`.
 """
 
 from collections.abc import Iterable, Sequence, Set
@@ -24,7 +24,7 @@ from .step_kinds import kind
 from .store import store
 
 NOTHING: Final = (None, "")
-"""What a key that nothing was put to may read as, if nobody says what."""
+"""The default results that are allowed for a read of a missing key."""
 
 
 def kv() -> Model:
@@ -46,33 +46,33 @@ def kv() -> Model:
 
 
 def kv_holding(initial: Value = None) -> Model:
-    """A store of any values, in which a key that nothing was put to reads as `initial`."""
+    """Return the model of a store of arbitrary values, in which a missing key reads as `initial`."""
     return with_other(kv(), adapt=lambda model, history: _adapted(model, history, (initial,)))
 
 
 def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adapted:
-    """The simplest store for the history, in which a key that nothing was put to reads as one of `nothing`.
+    """Choose the simplest model for the history, in which a missing key reads as one of `nothing`.
 
-    A register where values are put whole, strings where texts are appended to texts, else a store of anything.
+    The choices are a register if there are no appends, the string model if all values are strings, and `store`.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
-    found, given = listed_answers(history, "get"), listed_inputs(history, {"put", "append"})
-    read = [each for each in nothing if each in found]
+    outputs, written = listed_answers(history, "get"), listed_inputs(history, {"put", "append"})
+    absent_values = [each for each in nothing if each in outputs]
     appends = "append" in functions(history)
-    if not appends and len(read) <= 1:
-        adapted = register(*(read or nothing[:1]))
+    if not appends and len(absent_values) <= 1:
+        adapted = register(*(absent_values or nothing[:1]))
         return Adapted(with_other(adapted, name=model.name), adapted.adapt(adapted, history).history)
     if (
         appends
         and "delete" not in functions(history)
-        and ({*map(type, found)} - {type(None)}).union(map(type, given)) <= {str}
+        and ({*map(type, outputs)} - {type(None)}).union(map(type, written)) <= {str}
     ):
         strings = with_other(kv(), name=model.name)
-        if None in read and "" not in found + given:
+        if None in absent_values and "" not in outputs + written:
             return Adapted(strings, _with_empty_strings(history))
-        if None not in found and "" in nothing:
+        if None not in outputs and "" in nothing:
             return Adapted(strings, history)
-    lists = any(isinstance(each, tuple) for each in found)
+    lists = any(isinstance(each, tuple) for each in outputs)
     return Adapted(with_other(store(nothing, lists=lists), name=model.name), history)
 
 
@@ -95,7 +95,7 @@ def _found_nothing(operation: Operation) -> bool:
 
 @kind("string")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the store does with the string of one key."""
+    """Apply an operation to the string of one key."""
     assert isinstance(state, str)
     if operation.f == "get":
         return ((state, state),)
@@ -106,20 +106,23 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the string, a list of characters in the only cell."""
-    found = [Instruction(Opcode.IS, 0, listed(operation.output, str))] if operation.outcome == "ok" else []
+    """Compile the operation. Cell 0 holds the string as a list of characters."""
+    output_check = [Instruction(Opcode.IS, 0, listed(operation.output, str))] if operation.outcome == "ok" else []
     if operation.f == "get":
-        return found
+        return output_check
     if operation.f == "put":
         return [Instruction(Opcode.PUT, 0, Elements(text(operation)))]
-    return [Instruction(Opcode.APPEND, 0, Elements(text(operation))), *(found if operation.output is not None else ())]
+    return [
+        Instruction(Opcode.APPEND, 0, Elements(text(operation))),
+        *(output_check if operation.output is not None else ()),
+    ]
 
 
 PROGRAMMED: Final = CompiledStep(step, program, cells=lambda state: {0: listed(state, str)})
 
 
 def text(operation: Operation) -> str:
-    """The string that is put or appended. Raises OperationError if it is none."""
+    """Return the input of a put or append. Raise OperationError if it is not a string."""
     if isinstance(operation.input, str):
         return operation.input
     what = f"operation {operation.index}: the input of {operation.f} must be a string"
@@ -127,14 +130,14 @@ def text(operation: Operation) -> str:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An operation that answered a string observes those whose text is part of it."""
+    """An operation that returned a string observes each write whose input is a substring of it."""
     if mutator.f == "get" or operation.outcome != "ok" or operation.f == "put":
         return False
     return isinstance(operation.output, str) and text(mutator) in operation.output
 
 
 def blind(operation: Operation) -> Operation | None:
-    """A put of the string that was there when the operation had taken effect."""
+    """Return a put of the string that the key held after the operation, or None if that is unknown."""
     if operation.f == "put":
         return operation
     if operation.outcome != "ok" or not isinstance(operation.output, str):
@@ -143,35 +146,35 @@ def blind(operation: Operation) -> Operation | None:
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """What is wrong with the string that the culprit found."""
-    found = culprit.output
-    if not isinstance(found, str):
+    """Name the anomaly in the string that the culprit returned."""
+    output = culprit.output
+    if not isinstance(output, str):
         return unnamed(culprit, kept, operations)
     mutators = [each for each in operations if each.f != "get"]
     written = [each for each in mutators if each.outcome != "fail"]
-    if not _is_made_of(found, {text(each) for each in written}):
-        refused = [each for each in mutators if each.outcome == "fail" and text(each) and text(each) in found]
-        if refused and _is_made_of(found, {text(each) for each in mutators}):
+    if not _is_made_of(output, {text(each) for each in written}):
+        refused = [each for each in mutators if each.outcome == "fail" and text(each) and text(each) in output]
+        if refused and _is_made_of(output, {text(each) for each in mutators}):
             return "refused, yet visible", tuple(refused[:3])
         return "value nobody wrote", ()
     writers = {text(each): each for each in reversed(written)}
-    twice = [each for each in written if each is writers[text(each)] and _appears_too_often(each, found, written)]
+    twice = [each for each in written if each is writers[text(each)] and _appears_too_often(each, output, written)]
     if twice:
         return "duplicate append", tuple(twice[:1])
     earlier = [each for each in kept if each.precedes(culprit)]
     texts = {text(each) for each in written}
     for mutator in written:
         replaced = any(each.f == "put" and not each.precedes(mutator) for each in kept if each is not mutator)
-        there = mutator in earlier or any(observes(each, mutator) for each in earlier)
-        if there and not replaced and not _holds(found, text(mutator), texts):
+        took_effect = mutator in earlier or any(observes(each, mutator) for each in earlier)
+        if took_effect and not replaced and not _holds(output, text(mutator), texts):
             return _without(culprit, text(mutator), texts, operations), ()
     return unnamed(culprit, kept, operations)
 
 
 def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequence[Operation]) -> str:
-    """The name for the answer of the culprit, in which a text is missing."""
-    found = str(culprit.output)
-    old = found.removesuffix(text(culprit)) if culprit.f == "append" else found
+    """Classify a result that lacks `part` as a stale read, a lost write, or either."""
+    output = str(culprit.output)
+    old = output.removesuffix(text(culprit)) if culprit.f == "append" else output
     return stale_or_lost.name(
         culprit,
         [each for each in operations if isinstance(each.output, str)],
@@ -182,26 +185,26 @@ def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequenc
 
 
 def _holds(whole: str, part: str, texts: Iterable[str]) -> bool:
-    """Whether the text is in the string other than as a part of longer ones."""
+    """Return whether `part` occurs in `whole` outside the occurrences of longer `texts`."""
     for longer in sorted((each for each in texts if part in each and each != part), key=len, reverse=True):
         whole = whole.replace(longer, "\0")
     return part in whole
 
 
 def _is_made_of(whole: str, texts: Iterable[str]) -> bool:
-    """Whether the string is some of the texts in a row, each as often as you like."""
+    """Return whether `whole` is a concatenation of `texts`, with repetitions allowed."""
     parts = [part for part in texts if part]
     ends = {0}
-    for place in range(len(whole)):
-        if place in ends:
-            ends.update(place + len(part) for part in parts if whole.startswith(part, place))
+    for offset in range(len(whole)):
+        if offset in ends:
+            ends.update(offset + len(part) for part in parts if whole.startswith(part, offset))
     return len(whole) in ends
 
 
-def _appears_too_often(mutator: Operation, found: str, written: Sequence[Operation]) -> bool:
-    """Whether a text that is part of no other appears in the string more often than it was written."""
+def _appears_too_often(mutator: Operation, output: str, written: Sequence[Operation]) -> bool:
+    """Return whether a write's text occurs more often than it was written. Substrings of other writes are exempt."""
     part = text(mutator)
-    if found.count(part) < 2:
+    if output.count(part) < 2:
         return False
     same = [each for each in written if text(each) == part]
-    return bool(part) and found.count(part) > len(same) == sum(part in text(each) for each in written)
+    return bool(part) and output.count(part) > len(same) == sum(part in text(each) for each in written)

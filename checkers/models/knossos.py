@@ -1,4 +1,4 @@
-"""The register of Knossos' test data: `cas` from 0 on, and a read that answers nil has answered nothing."""
+"""The register of Knossos' test data: it starts at 0, and a read of nil means that the result is unknown."""
 
 from dataclasses import replace
 
@@ -11,7 +11,7 @@ from .registers import step as step_of_register
 
 
 def cas_register0() -> Model:
-    """A register with `read`, `write` and `cas` that holds 0 at first. A read of nil may be of any value."""
+    """Return the model of a compare-and-set register that starts at 0, where a read of nil matches any value."""
     return replace(
         cas_register(0),
         name="cas-register0",
@@ -24,15 +24,13 @@ def cas_register0() -> Model:
 
 
 def says_nothing(operation: Operation) -> bool:
-    """Whether the operation is a read without an answer."""
+    """Return whether the operation is a read without a result."""
     return operation.f == "read" and operation.output is None
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the register does, in any state."""
     return ((ANY, state),) if says_nothing(operation) else step_of_register(state, operation)
 
 
 def access(operation: Operation) -> Access:
-    """What the operation reads and writes, given its answer."""
     return Access() if says_nothing(operation) else access_of_register(operation)

@@ -1,6 +1,6 @@
-"""Which lock an operation is on, where the recorder wrote that down as its value and not as its key.
+"""Identifies locks whose names were recorded as operation values instead of keys.
 
-Values may be many things: the lock's name, a fresh id for every request, or one for every time that the lock is held.
+A value is not always a lock name. It can also be a request id, or an id for one period of holding the lock.
 """
 
 from collections import Counter
@@ -24,7 +24,7 @@ HOLDERS = (
 
 
 def by_name(model: Model, history: History) -> Adapted:
-    """The history with the names of locks as keys, if it has such names."""
+    """Use the operation values as keys, if the history has no keys and the values look like lock names."""
     history, notes = without_refusals(history)
     if any(each.key is not None for each in history.operations):
         return Adapted(model, history, notes)
@@ -41,7 +41,7 @@ def by_name(model: Model, history: History) -> Adapted:
 
 
 def single(model: Model, history: History) -> Adapted:
-    """The history of one lock, whatever the values."""
+    """Adapt the history without interpreting values as lock names."""
     return Adapted(model, *without_refusals(history))
 
 
@@ -62,7 +62,7 @@ def _may_name_holders(history: History) -> bool:
 
 
 def _named(operations: Sequence[Operation]) -> Iterator[Operation]:
-    """The operations with their values as keys; a release without one is of what its process acquired last."""
+    """Yield the operations with their values as keys. A release without a value uses its process's last acquire."""
     last: dict[int, Value] = {}
     for each in operations:
         name = each.input
@@ -74,11 +74,11 @@ def _named(operations: Sequence[Operation]) -> Iterator[Operation]:
 
 
 def are_names(operations: Sequence[Operation]) -> bool:
-    """Whether the keys are names of locks.
+    """Return whether the keys look like lock names.
 
-    They are not if an acquire has none, if one is released that nobody acquires, or if each is used once only. And
-    they are not if nothing is ever acquired a second time, although there are processes that acquire again: whoever
-    wants a lock wants one that others want, too, so each is the id of the time for which the lock is held.
+    They must be strings or integers, and each released key must also be acquired. A key that is acquired twice is a
+    name. Without one, there must be a release, and no process may acquire twice: clients compete for the same locks, so
+    a new key for each acquire suggests an id.
     """
     acquires = [each for each in operations if each.f == "acquire"]
     acquired = Counter(canonical(each.key) for each in acquires)

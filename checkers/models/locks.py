@@ -1,6 +1,6 @@
-"""More locks than the plain one: reentrant, counted, with fencing tokens, and those that anybody may release.
+"""Lock variants: reentrant locks, semaphores, fenced locks, and locks that any process may release.
 
-All have `acquire` and `release`, and unless they say otherwise only who holds one can release it.
+All have `acquire` and `release`. Except in the last variant, only a holder may release.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -21,11 +21,11 @@ from .values import format_model_value
 LOCK: Final = frozenset({"acquire", "release"})
 
 BECOMES: Final = {"acquire": "held", "release": "free"}
-"""What a lock is after an operation, whatever it was before: operations of evidence only."""
+"""The unconditional operation that replaces each operation in a counterexample."""
 
 
 def mutex_of_anybody() -> Model:
-    """A lock that any process may release, as Knossos has it."""
+    """Return the model of a lock that any process may release, as in Knossos."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         if operation.f in BECOMES.values():
@@ -46,7 +46,7 @@ def mutex_of_anybody() -> Model:
 
 
 def reentrant_mutex() -> Model:
-    """A lock that its holder may acquire again, and holds until it has released it as often."""
+    """Return the model of a lock that its holder may acquire repeatedly, and must release equally often."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         owner, times = cast("tuple[int | None, int]", state)
@@ -64,7 +64,7 @@ def reentrant_mutex() -> Model:
 
 
 def semaphore(permits: int) -> Model:
-    """So many permits, of which `acquire` takes one and `release` gives one back that its process holds."""
+    """Return the model of a semaphore: `acquire` takes a permit, and `release` returns one that the process holds."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         held = dict(cast("tuple[tuple[int, int], ...]", state))
@@ -81,7 +81,7 @@ def semaphore(permits: int) -> Model:
 
 
 def unknown_semaphore() -> Model:
-    """A semaphore of which has to be said yet how many permits it has."""
+    """Return a placeholder model that raises UsageError when used, because the number of permits is missing."""
 
     def ask(_model: Model, _history: History) -> Adapted:
         raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
@@ -94,16 +94,16 @@ def _state(held: Mapping[int, int], process: int, times: int) -> State:
 
 
 def fenced_mutex() -> Model:
-    """A lock whose `acquire` answers a fencing token, a number greater than all that it answered before."""
+    """Return the model of a lock whose `acquire` returns a strictly increasing fencing token."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         owner, greatest = cast("tuple[int | None, int | None]", state)
         if operation.f == "release":
             return ((ANY, (None, greatest)),) if owner == operation.process else ()
-        given = token(operation)
-        if owner is not None or (given is not None and greatest is not None and given <= greatest):
+        fence = token(operation)
+        if owner is not None or (fence is not None and greatest is not None and fence <= greatest):
             return ()
-        return ((ANY, (operation.process, greatest if given is None else given)),)
+        return ((ANY, (operation.process, greatest if fence is None else fence)),)
 
     def told(state: State) -> str:
         owner, greatest = cast("tuple[int | None, int | None]", state)
@@ -119,10 +119,10 @@ def fenced_mutex() -> Model:
 
 
 def require_tokens(history: History) -> None:
-    """Raises AnswerError if some acquires answered a fencing token, and another one answered something else."""
-    answered = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
-    others = [each for each in answered if token(each) is None]
-    if 0 < len(others) < len(answered):
+    """Raise AnswerError if some acquires returned a fencing token and others a different kind of value."""
+    with_output = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
+    others = [each for each in with_output if token(each) is None]
+    if 0 < len(others) < len(with_output):
         why = (
             f"acquire returned {format_model_value(others[0].output)}, "
             "but other acquires returned an integer fencing token"
@@ -131,33 +131,33 @@ def require_tokens(history: History) -> None:
 
 
 TOKENS = ("fence", "token", "fencing-token", "fencing_token")
-"""What the token is called in an answer that says more than that."""
+"""The field names for the token in a structured response."""
 
 
 def token(operation: Operation) -> int | None:
-    """The fencing token that an acquire answered: a whole number, or a field of that name."""
-    answer: Value = operation.output if operation.f == "acquire" and operation.outcome == "ok" else None
-    if isinstance(answer, tuple):
-        fields = [each for each in answer if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKENS]
-        answer = fields[0][1] if fields else None
-    return answer if type(answer) is int else None
+    """Return an acquire's fencing token, if any: an integer result, or an integer field named in `TOKENS`."""
+    output: Value = operation.output if operation.f == "acquire" and operation.outcome == "ok" else None
+    if isinstance(output, tuple):
+        fields = [each for each in output if isinstance(each, tuple) and len(each) == 2 and each[0] in TOKENS]
+        output = fields[0][1] if fields else None
+    return output if type(output) is int else None
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
-    """What is wrong with the lock that the culprit got, or gave back."""
+    """Name the anomaly in the culprit's acquire or release."""
     if culprit.f == "release":
         return "released without being held", ()
-    given = token(culprit)
-    before = [each for each in kept if each.precedes(culprit) and (token(each) or 0) >= (given or 0)]
-    if given is not None and any(token(each) is not None for each in before):
+    fence = token(culprit)
+    before = [each for each in kept if each.precedes(culprit) and (token(each) or 0) >= (fence or 0)]
+    if fence is not None and any(token(each) is not None for each in before):
         return "token not greater than before", ()
     return "acquired while it was held", ()
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """All that a process does hangs together; a release that may not have happened matters to all acquires.
+    """Operations of one process observe each other, and every acquire observes releases with unknown outcomes.
 
-    A legal sequence stays legal if everything that some process does is left out.
+    A legal sequence stays legal if all operations of a process are removed.
     """
     may_be_free = operation.f == "acquire" and mutator.f == "release" and mutator.outcome == "info"
     return operation.process == mutator.process or may_be_free
@@ -167,10 +167,10 @@ def _owned(
     name: str,
     initial: State,
     step: Callable[[State, Operation], tuple[Step, ...]],
-    told: Callable[[State], str],
+    format_state: Callable[[State], str],
     summary: str,
 ) -> Model:
-    """A lock on which a process has no effect but to keep others out: all it does can be left out of a history."""
+    """Build a lock model in which a process affects others only by blocking them, as `observes` requires."""
     return Model(
         name=name,
         functions=LOCK,
@@ -183,5 +183,5 @@ def _owned(
         summary=summary,
         assumes="only its holder releases it",
         describe=describe,
-        describe_state=told,
+        describe_state=format_state,
     )

@@ -30,11 +30,10 @@ Step: TypeAlias = "tuple[Hashable, State]"
 
 
 class Access(Struct, frozen=True):
-    """What one operation read and wrote, for models that hold one value which is replaced whole, as registers do.
+    """The effect of an operation on a model that holds a single value, such as a register.
 
-    It took effect only where the value was `reads` (with `differs`: only where it was another than that), and left the
-    value `writes`. Each is in `canonical` form, or ANY if the operation did not do that. Of an operation of unknown
-    outcome: if it took effect.
+    The operation requires the value to equal `reads` and to differ from `differs`, and sets it to `writes`. Each field
+    is in `canonical` form, or ANY if it does not apply. An unknown outcome is described as if it took effect.
     """
 
     reads: Hashable = ANY
@@ -62,22 +61,22 @@ def describe(operation: Operation) -> str:
 
 
 Anomaly: TypeAlias = tuple[str, tuple[Operation, ...]]
-"""The name of what is wrong, a short noun phrase, and operations that help to see it."""
+"""A short name for a violation, and operations that help explain it."""
 
 UNNAMED: Final = "not linearizable"
 
 
 def unnamed(_culprit: Operation, _kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
-    """The name of an anomaly for models that have no better one."""
+    """Return the generic anomaly name."""
     return UNNAMED, ()
 
 
 def one_object(_operation: Operation) -> None:
-    """The partition of a model whose operations may be on several keys."""
+    """Put all operations in one partition, for models whose operations span several keys."""
 
 
 class Adapted(Struct, frozen=True):
-    """A history in the words of a model, and the model that fits it; `notes` say what had to be decided for that."""
+    """A history translated for a model, the model to check it with, and notes on any assumptions made."""
 
     model: "Model"
     history: History
@@ -156,7 +155,7 @@ class Model:
     fits: Callable[[Operation], bool] = lambda _: True
 
     def __post_init__(self) -> None:
-        """Take any collection of names. Raises UsageError for what no model can be made of."""
+        """Validate the fields, raising UsageError, and convert `functions` to a frozenset."""
         if (
             not isinstance(self.name, str)
             or isinstance(self.functions, str)
@@ -169,7 +168,6 @@ class Model:
         object.__setattr__(self, "functions", frozenset(self.functions))
 
     def __repr__(self) -> str:
-        """Its name and operations in a line."""
         return f"<Model: {self.name}, with {', '.join(sorted(self.functions))}>"
 
     @property
@@ -183,7 +181,7 @@ class Model:
         return self if self.among is None else self.among(operations)
 
     def __reduce__(self) -> "tuple[Callable[[bytes], Model], tuple[bytes]]":
-        """Models are made of functions, many of them without a name, which pickle alone cannot send."""
+        """Serialize with cloudpickle, because pickle cannot handle a model's lambdas and closures."""
         import cloudpickle  # type: ignore[import-untyped]  # only who sends models elsewhere needs it
 
         return _received, (cloudpickle.dumps(vars(self)),)

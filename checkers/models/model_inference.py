@@ -1,6 +1,6 @@
-"""Infers the model of a history from the names of its operations and the kind of their answers.
+"""Infers a history's model from its operation names and the types of its values.
 
-Whether the answers are right is never looked at, because that is for the checker.
+Inference never considers whether results are correct. The predicates below are the `suits` entries of catalogue.py.
 """
 
 from array import array
@@ -27,18 +27,17 @@ _NOTHING: Final = (None, "", ())
 
 
 def infer(history: History) -> Model:
-    """The first model that knows every `f` of the history and that suits its answers.
+    """Return the first model that supports all operation names and suits the values, or raise NoModelError.
 
-    It holds nothing at first (a counter 0): what that was is never guessed from answers. Raises NoModelError if there
-    is none.
+    The model has its default initial state, which is never guessed from results.
     """
     names = functions(history)
     if names and names <= READS:
         raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
     writing = frozenset({f for f in names if f in WRITE_OPS and names.isdisjoint(("remove", "contains"))})
     if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
-        those = ", ".join(sorted(writing))
-        raise NoModelError(f"{those} has no input, and no model checks values that the system chooses: {ADVICE}")
+        listed = ", ".join(sorted(writing))
+        raise NoModelError(f"{listed} has no input, and no model checks values that the system chooses: {ADVICE}")
     models: dict[str, Model] = {}
     for name, kind in MODELS.items():
         if kind.suits:
@@ -47,17 +46,17 @@ def infer(history: History) -> Model:
                 return models[name]  # No later model fits better, so these need not be loaded.
     known = [name for name, model in models.items() if names <= model.functions | model.others]
     known.sort(key=lambda name: len(names - models[name].functions))
-    odd = min((names - model.functions - model.others for model in models.values()), key=len)
+    unsupported = min((names - model.functions - model.others for model in models.values()), key=len)
     if not known and all(name.isdecimal() or name in ("true", "false") for name in names):
         first, *others = sorted(names)
-        said = "".join(f" --f {name}=put" for name in others[:1])
+        more = "".join(f" --f {name}=put" for name in others[:1])
         raise NoModelError(
-            f"the operations are called {', '.join(sorted(names))}: map them to known ones, as in --f {first}=get{said}"
+            f"the operations are called {', '.join(sorted(names))}: map them to known ones, as in --f {first}=get{more}"
         )
     if not known:
         raise NoModelError(
             f"no model supports the operation{'s' if len(names) > 1 else ''} {', '.join(sorted(names))}: {ADVICE}, "
-            f"or map to a known operation with --f {min(odd)}=NAME"
+            f"or map to a known operation with --f {min(unsupported)}=NAME"
         )
     for name in known:
         suits = MODELS[name].suits
@@ -67,8 +66,8 @@ def infer(history: History) -> Model:
 
 
 def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
-    """The model that knows the operations, as in `infer`, holding what the recorder says. Raises `NoModelError`."""
-    has_tags = reading is not None and bool(reading.fields.get("tag"))  # even if reads show none that a write got
+    """Like `infer`, but also apply the recorded initial values and field mapping. May raise NoModelError."""
+    has_tags = reading is not None and bool(reading.fields.get("tag"))  # Even if no read returns a write's tag.
     model = (
         by_name("objects") if has_tags and functions(history) <= READS | {"put", "write", "delete"} else infer(history)
     )
@@ -76,12 +75,12 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     if first in _NOTHING:
         if reading and model.name == "mutex" and not reading.fields.get("client"):
             return by_name("mutex:anybody")
-        if reading and model.name == "kv" and reading.fields.get("found"):  # then "" does not stand for nothing
+        if reading and model.name == "kv" and reading.fields.get("found"):  # "" does not mean missing here.
             return by_name("kv:null")
         is_counter = model.name == "rmw-register" and functions(history) <= COUNTER_OPS | READS | {"add"}
         starts_at_zero = is_counter and not any(None in outputs_of(history, f) for f in READS)
         return by_name("rmw-register:0") if starts_at_zero else model
-    from .initial_values import model_with  # few histories have any
+    from .initial_values import model_with  # Few histories have initial values.
 
     try:
         return model_with(model, history)
@@ -90,86 +89,86 @@ def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
 
 
 def anything(_: History) -> bool:
-    """For models whose operations have names that no other model has: nothing else need be looked at."""
+    """Accept every history, for models that their operation names identify."""
     return True
 
 
 def register(history: History) -> bool:
-    """Whether some read answers a list where lists are written, or a single value where such are."""
+    """Return whether read and written values can match in shape (list or scalar), and are not transactions."""
     if transactions(history):
         return False
-    written: set[bool] = set()
-    found: set[bool] = set()
+    written_shapes: set[bool] = set()
+    read_shapes: set[bool] = set()
     for is_read, value in _values(history):
-        (found if is_read else written).add(isinstance(value, tuple))
-        if written & found:
+        (read_shapes if is_read else written_shapes).add(isinstance(value, tuple))
+        if written_shapes & read_shapes:
             return True
-    return not (written and found)
+    return not (written_shapes and read_shapes)
 
 
 def modified(history: History) -> bool:
-    """Whether a register is changed by operations that neither plain registers nor counters have all of."""
+    """Return whether a register has read-modify-write operations, or mixes writes with counter updates."""
     names = functions(history)
     is_mixed = bool(names & {"write", "put", "cas"}) and bool(names & {"add", "inc", "decr"})
     return (is_mixed or bool(names & {"exchange", "compare-exchange", "fetch-add"})) and register(history)
 
 
 def kv(history: History) -> bool:
-    """Whether values are replaced and read whole, as in a register, or texts or elements are appended."""
+    """Return whether values are replaced whole, as in a register, or strings or list elements are appended."""
     if "append" not in functions(history):
         return register(history) and not versioned(history)
-    # Tables make numbers of digits that were appended, and numbers cannot be appended to.
+    # Tabular formats parse appended digits as numbers, which do not support appending.
     return {(is_read, type(value)) for is_read, value in islice(_values(history), 100)} != {(False, int), (True, int)}
 
 
 def versioned(history: History) -> bool:
-    """Whether all that is put and got has a version, and what is got another one than what was put."""
+    """Return whether all put inputs and get results are [value, version] pairs, and no result equals an input."""
     columns = history.columns
     puts = _numbered(columns.values, columns.f, {"put"})
     rows = zip(columns.f, columns.input, strict=True)
-    if not puts or not all(_has_version(columns.values[given]) for f, given in rows if f in puts):
+    if not puts or not all(_has_version(columns.values[input_id]) for f, input_id in rows if f in puts):
         return False
-    found = outputs_of(history, "get")
-    return all(map(_has_version, found)) and not found & inputs(history, {"put"})
+    outputs = outputs_of(history, "get")
+    return all(map(_has_version, outputs)) and not outputs & inputs(history, {"put"})
 
 
 def tagged(history: History) -> bool:
-    """Whether writes have conditions, or gets answer contents with the tags that puts answered."""
+    """Return whether there are conditional writes, or gets return [content, tag] with a tag that a put returned."""
     names = functions(history)
     if names & {"create", "put-if", "delete-if"}:
         return True
-    found = {each for f in names & READS for each in outputs_of(history, f)} - {None}
-    tags = {each[1] if isinstance(each, tuple) and len(each) == 2 else None for each in found}
+    outputs = {each for f in names & READS for each in outputs_of(history, f)} - {None}
+    tags = {each[1] if isinstance(each, tuple) and len(each) == 2 else None for each in outputs}
     return None not in tags and not tags.isdisjoint(outputs_of(history, "put") | outputs_of(history, "write"))
 
 
 def transactions(history: History) -> bool:
     """Whether all inputs are lists of steps."""
     columns = history.columns
-    return bool(columns.input) and all(is_transaction(columns.values[given]) for given in columns.input)
+    return bool(columns.input) and all(is_transaction(columns.values[input_id]) for input_id in columns.input)
 
 
 def elements(history: History) -> bool:
-    """Whether reads answer lists, or nothing, and what is in them can have been added."""
-    found = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
-    if not found and any(type(each) is int and each > len(history) for each in outputs_of(history, "add")):
-        return False  # a sum, because no set has so many elements
-    lists = [each for each in found if isinstance(each, tuple)]
-    shown = {isinstance(element, tuple) for each in lists for element in each}
-    added = {isinstance(each, tuple) for each in inputs(history, {"add"})}
-    return not found or (bool(lists) and (not shown or not added or bool(shown & added)))
+    """Return whether the history suits a set: reads, if any, return lists whose elements are shaped like added ones."""
+    outputs = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
+    if not outputs and any(type(each) is int and each > len(history) for each in outputs_of(history, "add")):
+        return False  # The result is too large for a set size, so it is a sum.
+    lists = [each for each in outputs if isinstance(each, tuple)]
+    read_shapes = {isinstance(element, tuple) for each in lists for element in each}
+    added_shapes = {isinstance(each, tuple) for each in inputs(history, {"add"})}
+    return not outputs or (bool(lists) and (not read_shapes or not added_shapes or bool(read_shapes & added_shapes)))
 
 
 def single_elements(history: History) -> bool:
-    """Whether dequeues answer one element each, and not batches."""
-    found = {*map(type, outputs_of(history, "dequeue") - {None})}
-    return found != {tuple} or tuple in map(type, inputs(history, {"enqueue"}))
+    """Return whether dequeues return single elements instead of batches."""
+    output_types = {*map(type, outputs_of(history, "dequeue") - {None})}
+    return output_types != {tuple} or tuple in map(type, inputs(history, {"enqueue"}))
 
 
 def fences(history: History) -> bool:
-    """Whether all locks that were given out came with a fencing token that is called so."""
-    found = outputs_of(history, "acquire")
-    return bool(found) and all(isinstance(each, tuple) and any(map(_is_fence, each)) for each in found)
+    """Return whether every successful acquire returned a `fence` field, and there is at least one."""
+    outputs = outputs_of(history, "acquire")
+    return bool(outputs) and all(isinstance(each, tuple) and any(map(_is_fence, each)) for each in outputs)
 
 
 def _is_fence(field: Value) -> bool:
@@ -177,14 +176,13 @@ def _is_fence(field: Value) -> bool:
 
 
 def no_fences(history: History) -> bool:
-    """Whether some did not."""
     return not fences(history)
 
 
 def sums(history: History) -> bool:
-    """Whether reads answer integers, or nothing."""
-    found = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
-    return not found or any(type(each) is int for each in found)
+    """Return whether some read returns an integer, or none returns a value."""
+    outputs = (outputs_of(history, "read") | outputs_of(history, "get")) - {None}
+    return not outputs or any(type(each) is int for each in outputs)
 
 
 def _has_version(value: Value) -> bool:
@@ -192,12 +190,12 @@ def _has_version(value: Value) -> bool:
 
 
 def _values(history: History) -> Iterator[tuple[bool, Value]]:
-    """What was written and what was read but nil, one after the other, and whether it was read."""
+    """Yield (is_read, value) for each non-nil value that was written or successfully read."""
     columns = history.columns
     values = columns.values
     reads, cas = _numbered(values, columns.f, READS), _numbered(values, columns.f, {"cas"})
-    for f, given, answer, outcome in zip(columns.f, columns.input, columns.output, columns.outcome, strict=True):
-        value = values[answer if f in reads else given]
+    for f, input_id, output_id, outcome in zip(columns.f, columns.input, columns.output, columns.outcome, strict=True):
+        value = values[output_id if f in reads else input_id]
         if f in cas:
             value = value[1] if isinstance(value, tuple) and len(value) == 2 else None
         if value is not None and (f not in reads or outcome == OK):

@@ -1,8 +1,7 @@
-"""Registers and lists that transactions read and write several of at once, in the notation of Jepsen.
+"""Transactions over registers and lists, in Jepsen's notation.
 
-The input is a list of steps: `["r", key, null]` reads, `["w", key, value]` writes, `["append", key, element]` adds to a
-list. The output is the same list with what the reads found. A transaction takes effect at one moment: linearizable
-means strictly serializable.
+The input is a list of steps: `["r", key, null]`, `["w", key, value]` or `["append", key, element]`. The output is the
+same list with the read values filled in. A transaction is atomic, so linearizable means strictly serializable.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -25,7 +24,7 @@ WRITES: Final = ("w", "write")
 
 
 def multi_register() -> Model:
-    """Registers by key, null at first, and lists by key, empty at first."""
+    """Return the model in which each key is a register (initially null) or a list (initially empty)."""
     return Model(
         name="multi-register",
         functions=frozenset({"txn", "read", "write"}),
@@ -45,43 +44,45 @@ def multi_register() -> Model:
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the transaction finds, with its own writes before, and leaves."""
-    held = {canonical(key): (key, value) for key, value in cast("tuple[tuple[Value, Value], ...]", state)}
-    found: list[Value] = []
+    """Run the transaction's steps in order. The allowed output is the tuple of read values."""
+    entries = {canonical(key): (key, value) for key, value in cast("tuple[tuple[Value, Value], ...]", state)}
+    read_values: list[Value] = []
     for name, key, value in steps(operation):
-        _, there = held.get(canonical(key), (key, None))
+        _, current = entries.get(canonical(key), (key, None))
         if name in READS:
-            found.append(None if there == () else there)
+            read_values.append(None if current == () else current)
         elif name in WRITES:
-            held[canonical(key)] = key, value
-        elif there is None or isinstance(there, tuple):
-            held[canonical(key)] = key, (*(there or ()), value)
+            entries[canonical(key)] = key, value
+        elif current is None or isinstance(current, tuple):
+            entries[canonical(key)] = key, (*(current or ()), value)
         else:
             return ()
-    after = tuple(sorted(held.values(), key=lambda pair: repr(pair[0])))
-    return ((canonical(tuple(found)) if found else ANY, after),)
+    after = tuple(sorted(entries.values(), key=lambda pair: repr(pair[0])))
+    return ((canonical(tuple(read_values)) if read_values else ANY, after),)
 
 
 def agrees(answered: Value, allowed: object) -> bool:
-    """Whether the reads of the answer found what is allowed."""
+    """Return whether the read values in the response equal the allowed ones."""
     return _plain(answered) == allowed
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the transaction does to the keys, a cell each. Null is the empty list: both read as either."""
-    done = steps(operation)
-    reads = sum(name in READS for name, _, _ in done)
-    known = operation.outcome == "ok" and reads > 0
-    found = [value for name, _, value in micros(operation.output) or () if name in READS] if known else [None] * reads
-    if len(found) != reads:
+    """Compile the transaction, with one cell per key. Null and the empty list are the same value."""
+    requested = steps(operation)
+    reads = sum(name in READS for name, _, _ in requested)
+    has_results = operation.outcome == "ok" and reads > 0
+    read_values = (
+        [value for name, _, value in micros(operation.output) or () if name in READS] if has_results else [None] * reads
+    )
+    if len(read_values) != reads:
         return CANNOT
-    answers = iter(found)
+    results = iter(read_values)
     instructions: list[Instruction] = []
-    for name, key, value in done:
+    for name, key, value in requested:
         if name in READS:
-            answer = next(answers)
-            if known:
-                instructions.append(Instruction(Opcode.IS, canonical(key), _held(answer)))
+            result = next(results)
+            if has_results:
+                instructions.append(Instruction(Opcode.IS, canonical(key), _held(result)))
         elif name in WRITES:
             instructions.append(Instruction(Opcode.PUT, canonical(key), _held(value)))
         else:
@@ -90,7 +91,7 @@ def program(operation: Operation) -> Sequence[Instruction]:
 
 
 def cells(state: "tuple[tuple[Value, Value], ...]") -> Mapping[object, object]:
-    """The keys of a state, with what they hold."""
+    """Return the cell contents for a state."""
     return {canonical(key): _held(value) for key, value in state}
 
 
@@ -99,43 +100,43 @@ def _held(value: Value) -> object:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """A transaction observes those that wrote a value, or appended an element of a list, which it found.
+    """A transaction observes the writers of the values and list elements that it read.
 
-    Whether an element can be appended depends on what was written before.
+    An append also observes writes to its key, because it is legal only if the key holds a list.
     """
     changed = [each for each in steps(mutator) if each[0] not in READS]
-    found = (micros(operation.output) or ()) if operation.outcome == "ok" else ()
+    response = (micros(operation.output) or ()) if operation.outcome == "ok" else ()
     appended = [key for name, key, _ in steps(operation) if name == "append"]
-    for other, on, new in changed:
-        if other in WRITES and any(same(key, on) for key in appended):
+    for action, changed_key, new in changed:
+        if action in WRITES and any(same(key, changed_key) for key in appended):
             return True
-        values = [value for name, key, value in found if name in READS and same(key, on)]
-        if other in WRITES and new in (None, ()) and any(value in (None, ()) for value in values):
+        values = [value for name, key, value in response if name in READS and same(key, changed_key)]
+        if action in WRITES and new in (None, ()) and any(value in (None, ()) for value in values):
             return True  # Null and the empty list are the same value.
         elements = [each for value in values if isinstance(value, tuple) for each in value]
         # A list may have been written whole, and added to since.
-        if any(same(each, new) for each in (*values, *elements)) or (elements and other in WRITES):
+        if any(same(each, new) for each in (*values, *elements)) or (elements and action in WRITES):
             return True
     return False
 
 
-def _plain(answered: Value) -> object:
-    """What the reads of an answer found; an empty list is what is there at first."""
-    found = [micro[2] for micro in micros(answered) or () if micro[0] in READS]
-    return canonical(tuple(None if each == () else each for each in found))
+def _plain(response: Value) -> object:
+    """Return the read values of a response in canonical form, with None for an empty list."""
+    read_values = [micro[2] for micro in micros(response) or () if micro[0] in READS]
+    return canonical(tuple(None if each == () else each for each in read_values))
 
 
 def steps(operation: Operation) -> tuple[Micro, ...]:
-    """The steps of the transaction. Raises OperationError if its input is something else."""
-    found = micros(operation.input)
-    if found is None:
+    """Return the requested steps. Raise OperationError if the input is not a list of steps."""
+    parsed = micros(operation.input)
+    if parsed is None:
         what = f'operation {operation.index}: the input of {operation.f} must be a list of steps like ["r", "x", null]'
         raise OperationError(f"{what}, not {operation.input!r}", operation.index)
-    return found
+    return parsed
 
 
 def micros(value: Value) -> tuple[Micro, ...] | None:
-    """The steps of an input or output; None if it is something else."""
+    """Return the value as a tuple of steps, or None if it is not one."""
     if not isinstance(value, tuple) or not all(_is_micro(each) for each in value):
         return None
     return cast("tuple[Micro, ...]", value)
@@ -151,10 +152,10 @@ def is_transaction(given: Value) -> bool:
 
 
 def by_component(model: Model, history: History) -> Adapted:
-    """The history with keys: of operations on the same one, as on all that other transactions connect with it.
+    """Set each transaction's key to its connected component: the keys that transactions link to its own.
 
-    What has no key in common is another object, and judged by itself. Raises AnswerError for an answer with a step
-    that was not requested.
+    Components are independent, so they are checked separately. Raise AnswerError if a response has a step that was not
+    requested, and OperationError if all transactions are empty.
     """
     if len(history) and not any(map(steps, history)):
         raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)

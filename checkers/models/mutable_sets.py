@@ -1,4 +1,4 @@
-"""A set with `remove` or `contains`. Unless it is also read whole, each element is checked as an object of its own."""
+"""A set with `remove` or `contains`. Unless the whole set is read, each element is checked as a separate object."""
 
 from collections.abc import Hashable
 from dataclasses import replace as replace_data
@@ -20,7 +20,7 @@ _CHANGES: Final = ("add", "remove")
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """The model for such a history. Raises AnswerError for a response that is no boolean."""
+    """Build the model for the history. Raise AnswerError for a response that is not a boolean."""
     if kind_of(model) != "set":
         raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
     history = _with_booleans(history)
@@ -47,7 +47,7 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def _with_booleans(history: History) -> History:
-    """1 and 0 become true and false. Changes that always repeat their element have no response."""
+    """Convert results of 1 and 0 to booleans, and drop the results of updates that always echo their input."""
     completed = (each for each in history if each.outcome == "ok" and each.output is not None)
     echoing = {*_CHANGES} - {each.f for each in completed if not same(each.input, each.output)}
 

@@ -11,7 +11,7 @@ from .step_kinds import kind
 
 
 def mutex() -> Model:
-    """A lock with `acquire` and `release`, free at first; not reentrant."""
+    """Return the model of a non-reentrant lock that is initially free."""
     return Model(
         name="mutex",
         functions=frozenset({"acquire", "release"}),
@@ -31,7 +31,7 @@ def mutex() -> Model:
 
 @kind("mutex")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the lock does. A state is the number of the process that holds it, or None."""
+    """Apply an operation. The state is the holder's process number, or None."""
     owner = cast("int | None", state)
     if operation.f == "acquire":
         return ((ANY, operation.process),) if owner is None else ()
@@ -39,9 +39,9 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An acquire and the release after it hang together; a release that may not have happened matters to all acquires.
+    """An acquire and its process's later releases observe each other. All acquires observe indeterminate releases.
 
-    A legal sequence stays legal if acquires are left out with their releases.
+    A legal sequence stays legal if acquires are removed together with their releases.
     """
     if operation.f == mutator.f:
         return False
@@ -52,12 +52,12 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """The engine has the name; who releases the lock is shown with its acquire."""
-    shown = {operation.index for operation in kept}
+    """Add the matching acquire of each release in the counterexample. The mutex engine names the anomaly."""
+    included = {operation.index for operation in kept}
     acquires: list[Operation] = []
     for release in (each for each in kept if each.f == "release"):
         own = [each for each in operations if each.process == release.process and each.precedes(release)]
-        acquires += [each for each in own[-1:] if each.f == "acquire" and each.index not in shown]
+        acquires += [each for each in own[-1:] if each.f == "acquire" and each.index not in included]
     return unnamed(culprit, kept, operations)[0], tuple(acquires)
 
 

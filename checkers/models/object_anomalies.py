@@ -1,4 +1,4 @@
-"""Names the anomalies of an object store. Those that a register can have too keep their names."""
+"""Names the anomalies of an object store, reusing the register's names where they apply."""
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Final
@@ -16,19 +16,19 @@ _TWO_WRITES: Final = "two writes on one condition"
 
 
 def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """The name for the answer of the culprit, and operations that explain it. `initial` is the first content."""
+    """Return the anomaly's name and the operations that explain it. `initial` is the initial content."""
     own = request_of(culprit)
-    answered = [(each, request_of(each)) for each in operations if each.outcome == "ok"]
-    shown = [(each, request) for each, request in answered if request.shows_pair]
+    completed = [(each, request_of(each)) for each in operations if each.outcome == "ok"]
+    tagged = [(each, request) for each, request in completed if request.shows_pair]
     if own.refused:
         return "refused without cause", ()
-    if own.shows_pair and not any(request.deletes for _, request in answered):
-        for other, request in shown:
+    if own.shows_pair and not any(request.deletes for _, request in completed):
+        for other, request in tagged:
             if same(request.tag, own.tag) and not same(request.content, own.content):
                 return "one tag for two contents", (other,)
     if any(_is_rival(own, request_of(each)) for each in kept if each.index != culprit.index and each.outcome == "ok"):
         return _TWO_WRITES, ()
-    contents = {canonical(request.tag): request.content for _, request in shown}
+    contents = {canonical(request.tag): request.content for _, request in tagged}
     if own.needed_tag is not None and canonical(own.needed_tag) not in contents:
         return unnamed(culprit, kept, operations)
     name, explaining = registers.anomaly(
@@ -49,14 +49,14 @@ def _is_rival(one: Request, other: Request) -> bool:
 
 
 def _of_register(operation: Operation, contents: Mapping[Hashable, Value]) -> Operation:
-    """The operation on a register that holds the content. A refused one is a failed write."""
+    """Convert the operation to one on a register that holds the content. A rejected request becomes a failure."""
     request = request_of(replace(operation, output=None) if operation.f != "get" else operation)
     outcome = "fail" if request_of(operation).refused else operation.outcome
     expected = contents.get(canonical(request.needed_tag))
     if operation.f == "get":
-        found = expected if request.content is None else request.content
-        is_known = found is not None or request.expects is None
-        return replace(operation, f="read", output=found, outcome=outcome if is_known else "info")
+        content = expected if request.content is None else request.content
+        is_known = content is not None or request.expects is None
+        return replace(operation, f="read", output=content, outcome=outcome if is_known else "info")
     if request.expects is None or expected is not None:
         return replace(operation, f="cas", input=(expected, request.content), output=True, outcome=outcome)
     return replace(operation, f="write", input=request.content, output=None, outcome=outcome)

@@ -1,4 +1,4 @@
-"""The operations of an object store, taken apart: what each expects, what it writes, and which tag it shows."""
+"""Parses object store operations into their condition, content and tag."""
 
 from typing import Final, TypeAlias
 
@@ -19,11 +19,13 @@ EXISTS: Final = "*"
 
 
 class Request(Struct, frozen=True):
-    """One operation with its answer. An operation of unknown outcome is described as if it took effect.
+    """An operation and its response. An unknown outcome is described as if the operation took effect.
 
-    `expects` is a tag, EXISTS, None for a missing object, or ANY without a condition; a get expects what it found. If
-    the request is `refused`, the object was not as expected. `content` and `tag` were written or found; None stands
-    for one that was not recorded.
+    Attributes:
+        expects: A tag, EXISTS, None for a missing object, or ANY without a condition. A get expects its own result.
+        refused: Whether the store reported that the condition was not met.
+        content: The content that was written or read, or None if it was not recorded.
+        tag: The tag that was returned, or None if it was not recorded.
     """
 
     expects: Expected = ANY
@@ -40,40 +42,40 @@ class Request(Struct, frozen=True):
 
     @property
     def shows_pair(self) -> bool:
-        """Whether it tells that a tag belongs to a content."""
+        """Whether the request reveals both a tag and its content."""
         return self.tag is not None and (self.puts or self.content is not None)
 
 
 def request_of(operation: Operation) -> Request:
-    """Take the operation apart. Raises OperationError if a condition lacks its tag."""
-    f, answer = operation.f, operation.output if operation.outcome == "ok" else None
+    """Parse the operation. Raise OperationError if a condition lacks its tag."""
+    f, output = operation.f, operation.output if operation.outcome == "ok" else None
     if f == "get":
-        if answer is None:
+        if output is None:
             return Request(None if operation.outcome == "ok" else ANY)
-        content, tag = content_and_tag(answer)
+        content, tag = content_and_tag(output)
         return Request(EXISTS if tag is None else tag, content=content, tag=tag)
     expects, content = _arguments(operation)
-    if answer is False and f in CONDITIONAL:
+    if output is False and f in CONDITIONAL:
         return Request(expects, refused=True)
     if f in ("delete", "delete-if"):
         return Request(expects, deletes=True)
-    return Request(expects, puts=True, content=content, tag=None if isinstance(answer, bool) else answer)
+    return Request(expects, puts=True, content=content, tag=None if isinstance(output, bool) else output)
 
 
 def content_and_tag(answer: Value) -> tuple[Value, Value]:
-    """The parts of the answer of a get. One that is no pair is a content without its tag."""
+    """Split the result of a get. A value that is not a pair is content without a tag."""
     return (answer[0], answer[1]) if isinstance(answer, tuple) and len(answer) == 2 else (answer, None)
 
 
 def _arguments(operation: Operation) -> tuple[Expected, Value]:
-    given = operation.input
+    argument = operation.input
     if operation.f not in ("put-if", "delete-if"):
-        return None if operation.f == "create" else ANY, given
-    if operation.f == "delete-if" and given is not None:
-        return given, None
-    if isinstance(given, tuple) and len(given) == 2 and given[0] is not None:
-        return given[0], given[1]
+        return None if operation.f == "create" else ANY, argument
+    if operation.f == "delete-if" and argument is not None:
+        return argument, None
+    if isinstance(argument, tuple) and len(argument) == 2 and argument[0] is not None:
+        return argument[0], argument[1]
     what = "a tag" if operation.f == "delete-if" else "the list [tag, content]"
     raise OperationError(
-        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {argument!r}", operation.index
     )

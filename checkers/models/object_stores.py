@@ -1,18 +1,18 @@
-"""An object store with conditional writes. Each object has a content, and a tag that the store chooses.
+"""An object store with conditional writes. Each object has content, and a tag that the store chooses.
 
-| operation   | input          | answer                                                 |
-| ----------- | -------------- | ------------------------------------------------------ |
-| `get`       |                | [content, tag], or null if there is no object          |
-| `put`       | content        | the new tag                                            |
-| `delete`    |                |                                                        |
-| `create`    | content        | the new tag, or false if there is an object            |
-| `put-if`    | [tag, content] | the new tag, or false unless the object has that tag   |
-| `delete-if` | tag            | false unless the object has that tag                   |
+| operation   | input          | result                                               |
+| ----------- | -------------- | ---------------------------------------------------- |
+| `get`       |                | [content, tag], or null if there is no object        |
+| `put`       | content        | the new tag                                          |
+| `delete`    |                |                                                      |
+| `create`    | content        | the new tag, or false if there is an object          |
+| `put-if`    | [tag, content] | the new tag, or false unless the object has that tag |
+| `delete-if` | tag            | false unless the object has that tag                 |
 
-Tags are opaque, and a tag stands for one content of its key. So it may come again with that content, as a hash does.
-Numbers may also come again after a delete, because many stores count the versions of a new object from the start.
+Tags are opaque. Within a key, a tag identifies one content, and may recur with that content, as a hash does. Numeric
+tags may also be reused after a delete, because many stores restart their version counter.
 
-A tag that was not recorded may be any that keeps this rule. So a state holds what is known of it so far.
+An unrecorded tag may have any value that follows these rules, so the state tracks the constraints on it.
 """
 
 from collections import Counter
@@ -37,7 +37,7 @@ from .values import canonical, format_model_value, same
 NAMES: Final = {"read": "get", "write": "put"}
 
 LONG: Final = 50
-"""With more operations on a key, evidence does not rest on the contents of numbers that may come again."""
+"""Above this many operations on a key, counterexamples ignore the earlier contents of reusable numeric tags."""
 
 
 class Stored(NamedTuple):
@@ -54,7 +54,7 @@ class Stored(NamedTuple):
 
 
 def object_store(initial: Value = None) -> Model:
-    """A store in which each key holds `initial` at first, which is written as the answer of a get."""
+    """Return the model of an object store. `initial` is each key's initial value, in the format of a get result."""
     content, tag = content_and_tag(initial)
     first = Stored(initial is not None, content)
     return Model(
@@ -79,14 +79,16 @@ def object_store(initial: Value = None) -> Model:
 
 @kind("objects")
 def step(state: Stored, operation: Operation) -> tuple[Step, ...]:
-    """The possible steps of one object of the store."""
     return _Tags().step(state, operation)
 
 
 class _Tags(Struct, frozen=True):
-    """Tags whose `contents` are known beforehand, so that states need not hold them; and the only tag of a content.
+    """Precomputed facts about a key's tags, which keep states small.
 
-    Nor need they hold the content of a tag that only one operation shows or needs: nothing asks for it again.
+    Attributes:
+        contents: The content of each known tag. States need not store these pairs.
+        of_content: The tag of each content, if they correspond one to one.
+        used_once: The tags that only one operation uses. Their contents are never needed again.
     """
 
     contents: Mapping[Hashable, Hashable] = {}
@@ -107,7 +109,7 @@ class _Tags(Struct, frozen=True):
         return () if after is None else ((ANY, after),)
 
     def with_tag(self, state: Stored, tag: Value) -> Stored | None:
-        """The state in which the object is known to have the tag; None if it cannot have it."""
+        """Return the state constrained to have `tag`, or None if that is impossible."""
         if state.tag is not None or not state.exists:
             return state if same(state.tag, tag) else None
         own, content = canonical(tag), canonical(state.content)
@@ -135,9 +137,9 @@ class _Tags(Struct, frozen=True):
 
 
 def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
-    """The model for the operations of one key, which knows the content of each tag that they show.
+    """Return a model for one key's operations, with the content of each recorded tag precomputed.
 
-    If tags and contents are one to one, the object is a register of its contents, and gets the engines for these.
+    If tags and contents correspond one to one, the model has `access`, so that the register engines can check it.
     """
     plain = with_hints(object_store(initial), among=None, specialised=None)
     content, tag = content_and_tag(initial)
@@ -150,10 +152,10 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     if not is_certain and has_numbers and any(each.deletes for each in requests):
         return plain
     is_register = _is_register(requests, contents, len(pairs))
-    shown = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
+    tag_by_content = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
     uses = Counter(tag for each in requests for tag in {canonical(each.tag), canonical(each.needed_tag)})
-    tags = _Tags(contents, shown, frozenset(tag for tag, count in uses.items() if count == 1))
-    state = Stored(first.puts, content, shown.get(canonical(content), tag) if first.puts else None)
+    tags = _Tags(contents, tag_by_content, frozenset(tag for tag, count in uses.items() if count == 1))
+    state = Stored(first.puts, content, tag_by_content.get(canonical(content), tag) if first.puts else None)
     model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset, observes=observes)
     if is_register:
         return with_hints(model, is_read=is_read, access=partial(_access, tags, state))
@@ -161,7 +163,7 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
 
 
 def _for_evidence(initial: Value, operations: Sequence[Operation]) -> Model:
-    """The model with all hints. In a long history, one that forgets tags finds evidence among the last operations."""
+    """Return the model for finding counterexamples. In a long history it may forget old tags, to keep them local."""
     model = specialised(initial, operations)
     if model.step is step and len(operations) > LONG:
         model = with_hints(model, step=_forgetful_step, is_reset=is_reset, observes=observes)
@@ -169,7 +171,7 @@ def _for_evidence(initial: Value, operations: Sequence[Operation]) -> Model:
 
 
 def _forgetful_step(state: Stored, operation: Operation) -> tuple[Step, ...]:
-    """A step that allows more than `step` does, so whatever it refutes is wrong."""
+    """Like `step`, but forget earlier tags. This is more permissive, so any violation that it finds is real."""
     return step(state._replace(contents=frozenset()), operation)
 
 
@@ -183,7 +185,7 @@ def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashab
         if each.puts:
             writes.setdefault(canonical(each.content), []).append(each.tag)
     if any(None in tags and len(tags) > 1 for content, tags in writes.items() if content in tagged):
-        return False  # the write whose tag is not recorded may have got another one
+        return False  # The write without a recorded tag may have received a different one.
     is_open = any(None in tags for tags in writes.values())
     for each in requests:
         if is_open and each.needed_tag is not None and canonical(each.needed_tag) not in contents:
@@ -194,7 +196,7 @@ def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashab
 
 
 def _access(tags: _Tags, initial: Stored, operation: Operation) -> Access:
-    """The operation as one on a register. Its first value must be the initial state, so that has no other name."""
+    """Describe the operation as a register access. The register's initial value must be the initial state itself."""
 
     def name(content: Hashable) -> Hashable:
         return canonical(initial) if initial.exists and content == canonical(initial.content) else ("content", content)
@@ -218,17 +220,17 @@ def _is_number(tag: object) -> bool:
 
 
 def is_read(operation: Operation) -> bool:
-    """A get, or a refused condition. It changes no object, though it may tell more of its tag."""
+    """Return whether this is a get or a rejected request. These change no object, but may constrain its tag."""
     return operation.f == "get" or request_of(operation).refused
 
 
 def is_reset(operation: Operation) -> bool:
-    """A write that was done. Nothing before it matters, if no tag comes again with another content."""
+    """Return whether the operation replaces the object. This is a reset only if no tag is reused for other content."""
     return operation.f in ("put", "delete") or (operation.outcome == "ok" and not is_read(operation))
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An operation observes the writes that can have left what it expects, and a refused one observes all."""
+    """An operation observes the writes that could satisfy its condition. A rejected one observes all writes."""
     request, change = request_of(operation), request_of(mutator)
     if request.refused:
         return change.puts or change.deletes
@@ -262,17 +264,17 @@ def _needed_marks(f: str, request: Request) -> tuple[Hashable, ...]:
         return (("content", canonical(request.content)),)
     if request.needed_tag is None:
         return ("object",)
-    return ("tag", canonical(request.needed_tag)), ("tag", None)  # a tag that was not recorded may be any
+    return ("tag", canonical(request.needed_tag)), ("tag", None)  # An unrecorded tag could be the needed one.
 
 
 def _frees_number(operation: Operation, mutator: Operation) -> bool:
-    """Whether a delete may have allowed the number of the operation to come again."""
+    """Return whether `mutator` is a delete that may have allowed the operation's numeric tag to be reused."""
     request = request_of(operation)
     return request_of(mutator).deletes and (_is_number(request.tag) or _is_number(request.expects))
 
 
 def blind(operation: Operation) -> Operation | None:
-    """A put or a delete that leaves the object as it was when the operation had taken effect."""
+    """Return an unconditional put or delete that produces the same object as the operation, if that is known."""
     request = request_of(operation)
     if request.puts or request.content is not None:
         return replace(operation, f="put", input=request.content, output=request.tag)
@@ -282,15 +284,15 @@ def blind(operation: Operation) -> Operation | None:
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """`read` and `write` for `get` and `put`. If nothing reads or compares tags, then no answer is one.
+    """Rename `read` and `write` to `get` and `put`. If no operation reads or compares tags, treat no result as a tag.
 
-    Raises AnswerError if `create` answers contents, as Java's `putIfAbsent` does.
+    Raise AnswerError if `create` returns content, as Java's `putIfAbsent` does.
     """
     history = renamed(history, NAMES)
     if functions(history) & {"put-if", "delete-if"}:
         return Adapted(model, history)
-    written, found = inputs(history, {"put", "create"}) - {None}, outputs_of(history, "get") - {None}
-    if found and not found & written and all(isinstance(each, tuple) for each in found):
+    written, outputs = inputs(history, {"put", "create"}) - {None}, outputs_of(history, "get") - {None}
+    if outputs and not outputs & written and all(isinstance(each, tuple) for each in outputs):
         return Adapted(model, history)
     if previous := (outputs_of(history, "create") & written) - {False, True}:
         index = next(each.index for each in history if each.f == "create" and each.output in previous)
@@ -305,14 +307,12 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def anomaly(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """The anomaly of the object that the culprit found or left."""
     from .object_anomalies import named
 
     return named(initial, culprit, kept, operations)
 
 
 def describe_state(state: Hashable) -> str:
-    """The object in words."""
     assert isinstance(state, Stored)
     if not state.exists:
         return "no object"

@@ -23,7 +23,7 @@ def functions(history: History) -> frozenset[str]:
 
 
 def outputs_of(history: History, f: str) -> frozenset[Value]:
-    """All that operations `f` answered. (1 stands for True and 1.0 too, as in any set.)"""
+    """Return the outputs of the successful operations named `f`. As in any set, 1, 1.0 and True are merged."""
     return frozenset(listed_answers(history, f))
 
 
@@ -33,7 +33,7 @@ def inputs(history: History, names: Set[str]) -> frozenset[Value]:
 
 
 def listed_answers(history: History, f: str) -> list[Value]:
-    """The same as `answers` without hashing them, so that some may appear twice."""
+    """Like `outputs_of`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
     rows = _rows_of(columns, {f})
     return _listed(
@@ -42,7 +42,7 @@ def listed_answers(history: History, f: str) -> list[Value]:
 
 
 def listed_inputs(history: History, names: Set[str]) -> list[Value]:
-    """The same for `inputs`."""
+    """Like `inputs`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
     return _listed(columns, take_rows(columns.input, _rows_of(columns, names)))
 
@@ -60,12 +60,12 @@ def have_no_input(history: History, names: Set[str]) -> bool:
     """Whether all operations of these names have the input None."""
     columns = history.columns
     named = {number for number in distinct(columns.f) if columns.values[number] in names}
-    given = compress(columns.input, map(named.__contains__, columns.f))
-    return all(columns.values[each] is None for each in given)
+    input_ids = compress(columns.input, map(named.__contains__, columns.f))
+    return all(columns.values[each] is None for each in input_ids)
 
 
 def renamed(history: History, names: Mapping[str, str]) -> History:
-    """The history with the `f` on the left called as on the right; the same one if it has none of them."""
+    """Rename operations by a mapping from old to new names. Return the same history if none of them occurs."""
     if not names.keys() & functions(history):
         return history
     if not history.is_whole:
@@ -85,35 +85,36 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
 
 
 def map_operations(history: History, word: Callable[[Operation], Operation]) -> History:
-    """The history with each operation in other words; its place stays what it is."""
+    """Apply the function `word` to each operation, preserving their order."""
     return history.with_operations(map(word, history.operations))
 
 
 def with_values(history: History, word: Callable[[Operation], Operation]) -> History:
-    """The same as `reworded`, where `word` changes only input and output, by these, `f` and the outcome.
+    """Like `map_operations`, but call `word` only once per distinct (`f`, outcome, input, output) where possible.
 
-    It is called once for all operations that are equal in these four.
+    `word` may depend only on these four fields, and may change only the input and output.
     """
     if not history.is_whole:
         return map_operations(history, word)
     columns = history.columns
     kind, first = kinds(columns.f, columns.outcome, columns.input, columns.output)
-    values, given, answered = [*columns.values], take_rows(columns.input, first), take_rows(columns.output, first)
+    values, input_ids, output_ids = [*columns.values], take_rows(columns.input, first), take_rows(columns.output, first)
     with without_collector():
-        for place, each in enumerate(map(word, columns.operations(first))):
-            for numbers, value in ((given, each.input), (answered, each.output)):
-                if value is not values[numbers[place]]:
-                    numbers[place] = 0 if value is None else len(values)
+        for index, each in enumerate(map(word, columns.operations(first))):
+            for numbers, value in ((input_ids, each.input), (output_ids, each.output)):
+                if value is not values[numbers[index]]:
+                    numbers[index] = 0 if value is None else len(values)
                     values.append(value)
     return history.with_columns(
-        replace(columns, input=take_rows(given, kind), output=take_rows(answered, kind), values=values)
+        replace(columns, input=take_rows(input_ids, kind), output=take_rows(output_ids, kind), values=values)
     )
 
 
 def with_usual_names(history: History, given: Mapping[str, str], known: Set[str] = frozenset()) -> History:
-    """The history with the names that models have for its operations, such as `cas` for `compare_and_set`.
+    """Rename operations to the models' standard names, such as `compare_and_set` to `cas`.
 
-    They are those that the user has `given`, else those of its reading. A name that is `known` stays.
+    The user's mapping, `given`, takes precedence. Other names are translated by the history's field mapping or the
+    built-in vocabulary, unless they are already `known`.
     """
     names = {}
     if unknown := functions(history) - known:
@@ -128,12 +129,12 @@ def with_usual_names(history: History, given: Mapping[str, str], known: Set[str]
 
 
 def parse_names(texts: Iterable[str]) -> Mapping[str, str]:
-    """What `--f put=write` says, by name. Raises UsageError for anything that is no pair of names."""
+    """Parse options such as `--f put=write` into a mapping. Raise UsageError for a malformed pair."""
     names: dict[str, str] = {}
     for text in texts:
         for pair in text.split(","):
-            recorded, equals, meant = (part.strip() for part in pair.partition("="))
-            if not (recorded and equals and meant):
+            recorded, equals, standard = (part.strip() for part in pair.partition("="))
+            if not (recorded and equals and standard):
                 raise UsageError(f"{pair!r}: expected NAME=OPERATION, as in put=write")
-            names[recorded] = meant
+            names[recorded] = standard
     return names

@@ -12,7 +12,7 @@ from .step_kinds import kind
 
 
 def priority_queue(first: str = "min") -> Model:
-    """A queue that gives out the least value first, or with `max` the greatest. Of a list, the first element counts."""
+    """Return the model of a `min` or `max` priority queue. The priority of a list is its first element."""
     if first not in ("min", "max"):
         raise UsageError("the order of a priority queue must be min or max, as in priority-queue:max")
     summary = "pop and peek → a smallest value; [priority, value] pairs are ordered by priority"
@@ -25,7 +25,7 @@ def takes_least(model: Model) -> bool:
 
 
 def priority_of(value: Value) -> tuple[bool, Any]:
-    """A key by which any values can be compared: numbers come before texts and NaN."""
+    """Return a sort key for any value. Numbers sort before strings and NaN."""
     first = value[0] if isinstance(value, tuple) and value else value
     return (False, first) if isinstance(first, (int, float)) and first == first else (True, str(first))
 
@@ -40,22 +40,22 @@ def _greatest_first(state: tuple[Value, ...], operation: Operation) -> tuple[Ste
     return _step(state, operation, range(len(state) - 1, -1, -1))
 
 
-def _step(state: tuple[Value, ...], operation: Operation, places: range) -> tuple[Step, ...]:
-    """A state is sorted by priority, and equal priorities by `repr`. `places` begins at the end that is popped."""
+def _step(state: tuple[Value, ...], operation: Operation, indexes: range) -> tuple[Step, ...]:
+    """Apply an operation. A state is sorted by priority and then by `repr`. `indexes` starts at the end to pop."""
     if operation.f == "push":
         value = pushed_value(operation)
         priority = priority_of(value)
-        at = bisect_left(state, priority, key=priority_of)
-        while at < len(state) and priority_of(state[at]) == priority and repr(state[at]) < repr(value):
-            at += 1
+        index = bisect_left(state, priority, key=priority_of)
+        while index < len(state) and priority_of(state[index]) == priority and repr(state[index]) < repr(value):
+            index += 1
         values = list(state)
-        values.insert(at, value)
+        values.insert(index, value)
         return ((ANY, tuple(values)),)
     if not state:
         return ((None, state),)
-    best, steps = priority_of(state[places[0]]), []
-    for at in places:
-        if priority_of(state[at]) != best:
+    best, steps = priority_of(state[indexes[0]]), []
+    for index in indexes:
+        if priority_of(state[index]) != best:
             break
-        steps.append((state[at], state if operation.f == "peek" else state[:at] + state[at + 1 :]))
+        steps.append((state[index], state if operation.f == "peek" else state[:index] + state[index + 1 :]))
     return tuple(steps)

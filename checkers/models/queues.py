@@ -14,7 +14,7 @@ from .values import canonical
 
 
 def queue() -> Model:
-    """A queue with `enqueue`, `dequeue` and `peek`, empty at first."""
+    """Return the model of an initially empty FIFO queue with `enqueue`, `dequeue` and `peek`."""
     return Model(
         name="queue",
         functions=frozenset({"enqueue", "dequeue", "peek"}),
@@ -31,9 +31,9 @@ def queue() -> Model:
 
 @kind("queue")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the queue does. A state holds the values, the oldest first.
+    """Apply an operation. A state is a tuple of values, oldest first.
 
-    Raises OperationError where nil is enqueued: it is the answer of an empty queue.
+    Raise OperationError for an enqueue of nil, which is reserved for an empty queue.
     """
     values = cast("tuple[Value, ...]", state)
     if operation.f == "enqueue":
@@ -46,9 +46,9 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the values, a list in the only cell."""
+    """Compile the operation. Cell 0 holds the list of values."""
     if operation.f == "enqueue":
-        step((), operation)  # which raises where nil is enqueued
+        step((), operation)  # Raises an error for nil.
         return [Instruction(Opcode.APPEND, 0, Elements((operation.input,)))]
     if operation.f == "peek":
         raise NoProgramError
@@ -71,7 +71,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """Whether a refused value was dequeued."""
+    """Name the anomaly if the culprit dequeued a value whose enqueues all failed."""
     value = _value(culprit)
     enqueues = [each for each in operations if each.f == "enqueue" and _value(each) == value]
     if culprit.f == "dequeue" and enqueues and all(each.outcome == "fail" for each in enqueues):
@@ -80,7 +80,7 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
 
 
 def _value(operation: Operation) -> Hashable:
-    """The value, in `canonical` form, that was put in or got out; ANY of a dequeue of unknown outcome."""
+    """Return the inserted or returned value in `canonical` form, or ANY if it is unknown."""
     if operation.f in ("enqueue", "push"):
         return canonical(operation.input)
     return canonical(operation.output) if operation.outcome == "ok" else ANY

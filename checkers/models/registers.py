@@ -1,7 +1,7 @@
-"""Registers: one value that is read, written, and compared and set.
+"""Registers, which hold a single value.
 
-`read` → the value. `write` of a value. `cas` of (expected, new): sets the value to new and answers True where it is
-expected, else changes nothing and answers False.
+`read` returns the value, and `write` replaces it. `cas` takes (expected, new): if the value equals `expected`, it
+stores `new` and returns True. Otherwise it returns False.
 """
 
 from collections.abc import Hashable, Sequence
@@ -20,7 +20,7 @@ from .operation_names import functions, map_operations, renamed
 from .values import canonical, same
 
 NAMES: Final = {"get": "read", "put": "write"}
-"""What others call a register's operations, where values are written whole."""
+"""Aliases for the register operations."""
 
 SUMMARY: Final = "a register with cas [expected, new] → whether it succeeded"
 
@@ -54,7 +54,7 @@ def _model(name: str, operations: frozenset[str], initial: Value, summary: str) 
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """`get` and `put` for `read` and `write`, `delete` for a write of the first value, `create` for a cas from it."""
+    """Translate `get` and `put`, `delete` (a write of the initial value) and `create` (a cas from it)."""
     nothing = cast(Value, model.initial)
     if "create" in functions(history) & model.others:
         history = map_operations(history, lambda each: as_cas(each, nothing) if each.f == "create" else each)
@@ -66,13 +66,12 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def as_cas(create: Operation, nothing: Value) -> Operation:
-    """The `create` as a compare-and-set that expects what a missing key holds."""
+    """Convert a `create` to a compare-and-set that expects `nothing`, the value of a missing key."""
     is_done = create.outcome == "ok" and create.output is None
     return replace(create, f="cas", input=(nothing, create.input), output=is_done or create.output)
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What a register does, in any state."""
     if operation.f == "read":
         return ((cast(Value, state), state),)
     if operation.f == "write":
@@ -82,7 +81,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def arguments(operation: Operation) -> tuple[Value, Value]:
-    """Expected and new value of a `cas`. Raises OperationError if its input is no pair, or its answer not a truth."""
+    """Return (expected, new) of a `cas`. Raise OperationError for a bad input, and AnswerError for a bad result."""
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
         raise OperationError(
@@ -90,15 +89,15 @@ def arguments(operation: Operation) -> tuple[Value, Value]:
             operation.index,
         )
     if operation.outcome == "ok" and not isinstance(operation.output, bool):
-        answer = operation.output
+        output = operation.output
         raise AnswerError(
-            f"operation {operation.index}: the output of a cas must be true or false, not {answer!r}", operation.index
+            f"operation {operation.index}: the output of a cas must be true or false, not {output!r}", operation.index
         )
     return pair[0], pair[1]
 
 
 def access(operation: Operation) -> Access:
-    """What the operation read and wrote, as its answer tells."""
+    """Return the values that the operation read and wrote, given its result."""
     if operation.f == "read":
         return Access(reads=canonical(operation.output)) if operation.outcome == "ok" else Access()
     if operation.f == "write":
@@ -110,7 +109,7 @@ def access(operation: Operation) -> Access:
 
 
 def is_read(operation: Operation) -> bool:
-    """A read, or a compare-and-set that answered False."""
+    """Return whether this is a read, or a compare-and-set that returned False."""
     return operation.f == "read" or (operation.f == "cas" and operation.outcome == "ok" and operation.output is False)
 
 
@@ -121,18 +120,18 @@ def is_reset(operation: Operation) -> bool:
 
 def observes(operation: Operation, mutator: Operation) -> bool:
     """A read observes the writes of its value; a failed compare-and-set observes all writes."""
-    found, done = access(operation), access(mutator)
-    if done.writes is ANY:
+    observer, change = access(operation), access(mutator)
+    if change.writes is ANY:
         return False
-    return found.differs is not ANY or (found.reads is not ANY and found.reads == done.writes)
+    return observer.differs is not ANY or (observer.reads is not ANY and observer.reads == change.writes)
 
 
 def blind(operation: Operation) -> Operation | None:
-    """A write of the value that was there when the operation had taken effect."""
-    done = access(operation)
-    if done.writes is not ANY:
+    """Return a write of the value that the register held after the operation, or None if that is unknown."""
+    effect = access(operation)
+    if effect.writes is not ANY:
         value = operation.input if operation.f == "write" else arguments(operation)[1]
-    elif done.reads is not ANY:
+    elif effect.reads is not ANY:
         value = operation.output
     else:
         return None
@@ -142,20 +141,20 @@ def blind(operation: Operation) -> Operation | None:
 def anomaly(
     initial: Hashable, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]
 ) -> Anomaly:
-    """What is wrong with the value that the culprit found."""
-    found = access(culprit).reads
-    if found is ANY:
+    """Name the anomaly in the value that the culprit observed."""
+    observed = access(culprit).reads
+    if observed is ANY:
         return unnamed(culprit, kept, operations)
-    writers = [each for each in operations if each.outcome != "fail" and access(each).writes == found]
+    writers = [each for each in operations if each.outcome != "fail" and access(each).writes == observed]
     others = [each for each in writers if each.index != culprit.index]
-    if found != initial and all(culprit.precedes(writer) for writer in others):
-        failed = [each for each in operations if _refused(each) == found and not culprit.precedes(each)]
+    if observed != initial and all(culprit.precedes(writer) for writer in others):
+        failed = [each for each in operations if _refused(each) == observed and not culprit.precedes(each)]
         if failed:
             return "refused, yet visible", tuple(failed[:3])
         return ("read before its write", (others[0],)) if others else ("value nobody wrote", ())
-    if culprit.f == "cas" and len(writers) + (found == initial) == 1:
+    if culprit.f == "cas" and len(writers) + (observed == initial) == 1:
         rivals = [each for each in kept if each.f == "cas" and each.index != culprit.index]
-        if any(access(rival).reads == found for rival in rivals):
+        if any(access(rival).reads == observed for rival in rivals):
             return "two successful compare-and-sets of one value", ()
     return _passed(culprit, kept, operations, others)
 
@@ -163,47 +162,51 @@ def anomaly(
 def _passed(
     culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation], writers: Sequence[Operation]
 ) -> Anomaly:
-    """A stale read if the register had moved on; a lost write if it turns out to have gone back."""
-    found = access(culprit).reads
-    answered = [each for each in operations if each.outcome == "ok"]
+    """Name the anomaly if the culprit observed an overwritten value: a stale read, a lost write, or either."""
+    observed = access(culprit).reads
+    completed = [each for each in operations if each.outcome == "ok"]
     begun = [writer for writer in writers if not culprit.precedes(writer)]
     ends = [inf if writer.return_ is None else writer.return_ for writer in begun]
     if len(ends) == 1:
-        ends += [each.return_ for each in answered if each.return_ is not None and access(each).reads == found]
-    written = (min(ends) if len(begun) == 1 else max(ends)) if ends else -1
-    moved_on = [each for each in answered if each.precedes(culprit) and each.call > written]
-    newer = {_value_after(each) for each in moved_on} - {ANY, found}
+        ends += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
+    written_by = (min(ends) if len(begun) == 1 else max(ends)) if ends else -1
+    intervening = [each for each in completed if each.precedes(culprit) and each.call > written_by]
+    newer = {_value_after(each) for each in intervening} - {ANY, observed}
     if not newer.intersection(map(_value_after, kept)):
         return unnamed(culprit, kept, operations)
     since = [each for each in operations if each.index != culprit.index and not each.precedes(culprit)]
-    again = {access(each).writes: each for each in reversed(since) if each.outcome != "fail"}
+    rewrites = {access(each).writes: each for each in reversed(since) if each.outcome != "fail"}
 
     def finds_new(reader: Operation) -> bool:
-        """Whether it found a newer value before anybody began to write that value again."""
+        """Return whether the reader observed a newer value before a rewrite of that value could explain it."""
         value = access(reader).reads
-        return value in newer and (reader.precedes(culprit) or value not in again or reader.precedes(again[value]))
+        return value in newer and (
+            reader.precedes(culprit) or value not in rewrites or reader.precedes(rewrites[value])
+        )
 
     # Reads alone do not prove that the register had moved on, because they may themselves be stale.
-    later_writes = (each for each in operations if each.outcome != "fail" and each.call > written)
+    later_writes = (each for each in operations if each.outcome != "fail" and each.call > written_by)
     was_replaced = any(access(each).writes in newer and each.call < culprit.call for each in later_writes)
-    is_unique = len(writers) <= 1 and not any(each.outcome == "fail" and _refused(each) == found for each in operations)
+    is_unique = len(writers) <= 1 and not any(
+        each.outcome == "fail" and _refused(each) == observed for each in operations
+    )
     name = stale_or_lost.name(
         culprit,
         [each for each in operations if access(each).reads is not ANY],
         finds_new=finds_new,
-        finds_old=lambda each: access(each).reads == found and found not in again,
+        finds_old=lambda each: access(each).reads == observed and observed not in rewrites,
         changes=lambda each: each.f == "cas" and was_replaced and is_unique,
     )
     return name, tuple(begun[-1:])
 
 
 def _value_after(operation: Operation) -> Hashable:
-    done = access(operation)
-    return done.reads if done.writes is ANY else done.writes
+    effect = access(operation)
+    return effect.reads if effect.writes is ANY else effect.writes
 
 
 def _refused(operation: Operation) -> Hashable:
-    """The value that a refused operation would have written; ANY of others."""
+    """Return the value that a failed write or unsuccessful cas would have written, or ANY for other operations."""
     if operation.outcome == "fail" and operation.f == "write":
         return canonical(operation.input)
     if operation.f == "cas" and (operation.outcome == "fail" or is_read(operation)):

@@ -1,4 +1,4 @@
-"""A register with operations that read, modify and write it in one step, as Redis and atomic variables have them."""
+"""A register with atomic read-modify-write operations, as in Redis or an atomic variable."""
 
 from typing import Final
 
@@ -15,7 +15,7 @@ _SUMS: Final = frozenset({"add", "inc", "decr", "fetch-add"})
 
 
 def rmw_register(initial: Value = None) -> Model:
-    """A register that is also incremented, and whose changes may answer the previous value."""
+    """Return the model of a register with counter updates and operations that return the previous value."""
     return Model(
         name="rmw-register",
         functions=_SUMS | {"read", "write", "cas", "exchange", "compare-exchange"},
@@ -30,7 +30,7 @@ def rmw_register(initial: Value = None) -> Model:
 
 
 def step(state: Value, operation: Operation) -> tuple[Step, ...]:
-    """The steps of the register. An increment of nothing begins at 0."""
+    """Apply an operation. Counter updates treat a missing value as 0."""
     if operation.f == "exchange":
         return ((state, operation.input),)
     if operation.f == "compare-exchange":

@@ -15,7 +15,7 @@ _NAMES: Final = {"enqueue": "push", "insert": "push", "add": "push", "dequeue": 
 
 
 def stack() -> Model:
-    """A stack, empty at first."""
+    """Return the model of an initially empty stack."""
     summary = "initially empty; pop and peek → the newest value, null if there is none"
     return push_and_pop("stack", summary, _step)
 

@@ -1,4 +1,4 @@
-"""Whether an object that showed an old value had gone back to it, or somebody only looked at an old copy."""
+"""Distinguishes a lost write, where an object reverted to an old value, from a stale read of an old copy."""
 
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -1,6 +1,6 @@
-"""Marks the step functions of bundled models, so that the engines which are made for one model can find it.
+"""Labels the step functions of bundled models, so that specialized engines can recognize them.
 
-The mark is on the function and not on the model. A model in which somebody has replaced the step must lose the engine.
+The label is on the function instead of the model, so that replacing a model's step disables the specialized engine.
 """
 
 from collections.abc import Callable
@@ -16,7 +16,7 @@ _KINDS: Final[dict[object, str]] = {}
 
 
 def kind(name: str) -> Callable[[F], F]:
-    """Mark a step function, as in `@kind("queue")`."""
+    """Label a step function, as in `@kind("queue")`."""
 
     def mark(step: F) -> F:
         _KINDS[step] = name
@@ -26,6 +26,6 @@ def kind(name: str) -> Callable[[F], F]:
 
 
 def kind_of(model: Model) -> str:
-    """The mark of the model's step; "" if it has none, or if the model is a register."""
+    """Return the label of the model's step, or "" if it has none or the model is a register."""
     step = model.step.original if isinstance(model.step, CompiledStep) else model.step
     return _KINDS.get(step, "") if model.access is None and isinstance(step, FunctionType) else ""

@@ -1,6 +1,6 @@
-"""One key of a store of any values: `put`, `get`, `delete`, and `append` to a text or to a list.
+"""One key of a general key-value store: `put`, `get`, `delete`, and `append` to a string or list.
 
-The model of whatever is not simpler. Nothing is said of what `delete` answers, for systems answer all kinds of things.
+This is the fallback when no simpler model fits. The result of `delete` is not checked, because it varies by system.
 """
 
 from typing import cast
@@ -12,10 +12,10 @@ from .values import format_model_value
 
 
 def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
-    """A store in which a key that is not there reads as any of `nothing`. With `lists`, append adds an element."""
+    """Return a model in which a missing key reads as any value in `nothing`. With `lists`, append adds an element."""
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
-        # A state is empty, or holds the value.
+        # A state is () for a missing key, otherwise (value,).
         held = cast("tuple[Value, ...]", state)
         if operation.f == "get":
             return ((held[0], state),) if held else tuple((value, state) for value in nothing + ((),) * lists)
@@ -40,8 +40,8 @@ def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
 
 
 def _appended(held: tuple[Value, ...], added: Value, lists: bool) -> Value:
-    """What there is afterwards; None if it cannot be added to what there is."""
-    there = held[0] if held else () if lists else ""
+    """Return the value after the append, or None if the types do not allow it."""
+    current = held[0] if held else () if lists else ""
     if lists:
-        return (*there, added) if isinstance(there, tuple) else None
-    return there + added if isinstance(there, str) and isinstance(added, str) else None
+        return (*current, added) if isinstance(current, tuple) else None
+    return current + added if isinstance(current, str) and isinstance(added, str) else None

@@ -1,32 +1,32 @@
-"""The answer of a transaction repeats its steps. Only the values that it read may be new."""
+"""Checks that a transaction's response repeats the requested steps. Only their results may be new."""
 
 from splitbrain.histories.operation import Value
 
 from .values import format_model_value
 
 ANSWERED = ("r", "s", "d")
-"""The first letters of the steps whose values are answers: reads, scans and deletes."""
+"""The first letters of the steps whose values are results: reads, scans and deletes."""
 
 
 def invented(request: Value, answer: Value) -> str:
-    """Names the first step of the answer that the request lacks; "" if there is none.
+    """Describe the first step of the response that was not requested, or return "" if there is none.
 
-    Steps may be left out or reordered, and a request may leave open (nil) what it writes.
+    Steps may be omitted or reordered, and a requested write of nil matches any value.
     """
     if not isinstance(request, tuple) or not isinstance(answer, tuple) or answer == request:
         return ""
-    asked = {*map(_plain, request)} - {None}
-    if not asked:
+    requested = {*map(_plain, request)} - {None}
+    if not requested:
         return ""
     for step in answer:
-        found = _plain(step)
-        if found is None or asked.isdisjoint({found, (*found[:2], str(None))}):
+        returned = _plain(step)
+        if returned is None or requested.isdisjoint({returned, (*returned[:2], str(None))}):
             return f"the response contains the step {format_model_value(step)}, which was not requested"
     return ""
 
 
 def _plain(step: Value) -> tuple[str, str, str] | None:
-    """The first letter of a step's name, its key and the value that it writes, as texts; None if it is no step."""
+    """Return a step's initial letter, key and written value as strings, or None if it is not a step."""
     if not isinstance(step, tuple) or len(step) < 2:
         return None
     f = str(step[0]).lstrip(":")[:1]

@@ -1,4 +1,4 @@
-"""Transactions on several keys, each of which takes effect at once: linearizable, that is strict serializability."""
+"""Atomic operations on several keys. For this model, linearizability is strict serializability."""
 
 from collections.abc import Sequence
 from dataclasses import replace as with_hints
@@ -14,27 +14,27 @@ from .values import canonical
 
 
 def transactions(initial: Value = "") -> Model:
-    """All keys together as one object, each with the initial value at first. States grow with the number of keys.
+    """Return a model of all keys as one object, where each starts as `initial`. States grow with the number of keys.
 
-    * `multi_get` (input: keys; output: their values);
-    * `multi_put` (input: keys with values, each a pair);
-    * `swap` (input: two keys; output: what they hold now).
+    - `multi_get` takes keys and returns their values.
+    - `multi_put` takes (key, value) pairs.
+    - `swap` takes two keys and returns their new values.
     """
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         assert isinstance(state, tuple)
-        held = dict(state)
+        contents = dict(state)
         if operation.f == "multi_put":
-            return ((ANY, _state({**held, **dict(pairs(operation))})),)
-        found = tuple(held.get(key, initial) for key in keys(operation))
+            return ((ANY, _state({**contents, **dict(pairs(operation))})),)
+        values = tuple(contents.get(key, initial) for key in keys(operation))
         if operation.f == "multi_get":
-            return ((found, state),)
-        exchanged = found[::-1]
-        return ((exchanged, _state({**held, **dict(zip(keys(operation), exchanged, strict=True))})),)
+            return ((values, state),)
+        exchanged = values[::-1]
+        return ((exchanged, _state({**contents, **dict(zip(keys(operation), exchanged, strict=True))})),)
 
-    def _state(held: dict[Value, Value]) -> State:
-        # In one order, and without the keys that are as at first, so that equal states are equal.
-        changed = [(key, value) for key, value in held.items() if canonical(value) != canonical(initial)]
+    def _state(contents: dict[Value, Value]) -> State:
+        # Sort the keys and omit initial values, so that equivalent states compare equal.
+        changed = [(key, value) for key, value in contents.items() if canonical(value) != canonical(initial)]
         return tuple(sorted(changed, key=lambda pair: repr(pair[0])))
 
     model = Model(
@@ -59,34 +59,33 @@ def transactions(initial: Value = "") -> Model:
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the keys, a cell each."""
+    """Compile the operation, with one cell per key."""
     if operation.f == "multi_put":
         return [Instruction(Opcode.PUT, *pair) for pair in pairs(operation)]
     named = keys(operation)
     swapped = [Instruction(Opcode.SWAP, named[0], None, named[1])] if operation.f == "swap" else []
     if operation.outcome != "ok":
         return swapped
-    found = operation.output
-    if not isinstance(found, tuple) or len(found) != len(named):
+    output = operation.output
+    if not isinstance(output, tuple) or len(output) != len(named):
         return CANNOT
-    return [*swapped, *(Instruction(Opcode.IS, *each) for each in zip(named, found, strict=True))]
+    return [*swapped, *(Instruction(Opcode.IS, *each) for each in zip(named, output, strict=True))]
 
 
 def blind(operation: Operation) -> Operation | None:
-    """A multi-put of what the keys of the operation held when it had taken effect."""
-    found = operation.output
+    """Return a `multi_put` of the values that the operation's keys held afterwards, or None if they are unknown."""
+    output = operation.output
     if operation.f == "multi_put":
         return operation
-    if operation.outcome != "ok" or not isinstance(found, tuple) or len(found) != len(keys(operation)):
+    if operation.outcome != "ok" or not isinstance(output, tuple) or len(output) != len(keys(operation)):
         return None
-    return replace(operation, f="multi_put", input=tuple(zip(keys(operation), found, strict=True)), output=None)
+    return replace(operation, f="multi_put", input=tuple(zip(keys(operation), output, strict=True)), output=None)
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An answer observes the puts of its values; swaps are observed through the keys, since they bring no value.
+    """An operation observes the puts of the values that it returned, and the swaps that share one of its keys.
 
-    What is put, or exchanged, does not depend on what was there: without a multi-put, everything is where it was, but
-    for its own values.
+    Puts and swaps are unconditional, so removing a `multi_put` affects only the values that it wrote.
     """
     if mutator.f == "multi_get" or operation.f == "multi_put":
         return False
@@ -101,23 +100,27 @@ def keys(operation: Operation) -> tuple[Value, ...]:
     """The keys of an operation. Raises OperationError if the input is something else."""
     if operation.f == "multi_put":
         return tuple(key for key, _ in pairs(operation))
-    given = operation.input
-    if isinstance(given, tuple) and len(set(given)) == len(given) and (operation.f == "multi_get" or len(given) == 2):
-        return given
+    argument = operation.input
+    if (
+        isinstance(argument, tuple)
+        and len(set(argument)) == len(argument)
+        and (operation.f == "multi_get" or len(argument) == 2)
+    ):
+        return argument
     what = "keys" if operation.f == "multi_get" else "two keys"
     raise OperationError(
-        f"operation {operation.index}: the input of {operation.f} must be {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of {operation.f} must be {what}, not {argument!r}", operation.index
     )
 
 
 def pairs(operation: Operation) -> tuple[tuple[Value, Value], ...]:
     """The keys of a multi-put with their values. Raises OperationError if the input is something else."""
-    given = operation.input
-    if isinstance(given, tuple):
-        found = tuple((pair[0], pair[1]) for pair in given if isinstance(pair, tuple) and len(pair) == 2)
-        if len(found) == len(given):
-            return found
+    argument = operation.input
+    if isinstance(argument, tuple):
+        valid_pairs = tuple((pair[0], pair[1]) for pair in argument if isinstance(pair, tuple) and len(pair) == 2)
+        if len(valid_pairs) == len(argument):
+            return valid_pairs
     raise OperationError(
-        f"operation {operation.index}: the input of multi_put must be pairs of key and value, not {given!r}",
+        f"operation {operation.index}: the input of multi_put must be pairs of key and value, not {argument!r}",
         operation.index,
     )

@@ -1,4 +1,4 @@
-"""Locks that somebody did not get: recorders write the answer of a `tryLock` there, and call the operation done."""
+"""Recognizes unsuccessful `tryLock` calls, which recorders often log as `ok` with a result such as false."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -12,21 +12,21 @@ from splitbrain.histories.operation import Operation, Value
 NOTE: Final = "acquires that returned {} are treated as unsuccessful, because others returned {}"
 
 _TAKEN: Final = TAKEN | {"unavailable", "no", "n", "false"}
-"""What else an acquire answers that did not get the lock."""
+"""Additional results that mean that the lock was not acquired."""
 
 
 def without_refusals(history: History) -> tuple[History, tuple[str, ...]]:
-    """The history in which a lock that was refused is a failure, and notes on what had to be guessed for that.
+    """Mark rejected acquires and releases as failed. Return the history, and notes on any guesses.
 
-    False, or a word such as `busy`, always refuses. Null and 0 do so only where others are told that they have it: else
-    they are what a recorder writes for every acquire, or the first fencing token.
+    False and words such as `busy` always mean rejection. Null and 0 do so only if other results clearly mean success,
+    because they can also be the result of every acquire, or the first fencing token.
     """
-    answers = {_typed(each.output) for each in history.operations if _is_answered(each, "acquire")}
-    refused = {each for each in answers if _refuses(each[1])}
+    results = {_typed(each.output) for each in history.operations if _is_answered(each, "acquire")}
+    refused = {each for each in results if _refuses(each[1])}
     notes: tuple[str, ...] = ()
-    if refused == answers:  # Nobody would have got the lock: `locked` is then what those are told who have.
+    if refused == results:  # No acquire would have succeeded, so `locked` must mean success.
         refused = {each for each in refused if normalize_name(str(each[1]))[0] != "locked"}
-    granted = answers - refused
+    granted = results - refused
     unsure = granted & {(type(None), None), (int, 0)}
     others = granted - unsure
     if unsure and (others == {(int, 1)} if (int, 0) in unsure else others and all(map(_grants, others))):
@@ -49,22 +49,22 @@ def _is_answered(operation: Operation, f: str) -> bool:
 
 
 def _typed(value: Value) -> tuple[type, Value]:
-    """The value with its type: Python takes 0 and False for the same."""
+    """Pair the value with its type, because 0 == False in Python."""
     return type(value), value
 
 
-def _refuses(answer: Value) -> bool:
-    return answer is False or (
-        isinstance(answer, str) and (normalize_name(answer)[0] in _TAKEN or known_meaning(answer) == "fail")
+def _refuses(result: Value) -> bool:
+    return result is False or (
+        isinstance(result, str) and (normalize_name(result)[0] in _TAKEN or known_meaning(result) == "fail")
     )
 
 
-def _grants(answer: tuple[type, Value]) -> bool:
-    """Whether it says that somebody got the lock, in so many words or with a fencing token."""
+def _grants(result: tuple[type, Value]) -> bool:
+    """Return whether the result means success: true, a word such as `ok`, or a fencing token."""
     return (
-        answer == (bool, True) or answer[0] is int or (isinstance(answer[1], str) and known_meaning(answer[1]) == "ok")
+        result == (bool, True) or result[0] is int or (isinstance(result[1], str) and known_meaning(result[1]) == "ok")
     )
 
 
-def _listed(answers: Iterable[tuple[type, Value]]) -> str:
-    return " or ".join(sorted("null" if value is None else repr(value) for _, value in answers)[:3])
+def _listed(results: Iterable[tuple[type, Value]]) -> str:
+    return " or ".join(sorted("null" if value is None else repr(value) for _, value in results)[:3])

@@ -1,4 +1,4 @@
-"""Fits a recorded history to a model that the user wrote. The model decides this, and never an operation's name."""
+"""Adapts a recorded history to a custom model by probing the model's behavior, never by guessing from names."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -20,10 +20,10 @@ TRIED: Final = 100
 
 
 def fitted(model: Model, history: History) -> Adapted:
-    """The history with containers for its tuples, and without the answers that only repeat an input.
+    """Wrap tuples in containers, restore clients' processes if needed, and replace outputs that only echo an input.
 
-    Jepsen writes `:ok :write 5`, and others `write value=5`. The 5 is no answer if the model uses it as the input, and
-    never accepts it as the output.
+    Jepsen records `:ok :write 5`, and other tools `write value=5`. The 5 is treated as an echo if the model uses it as
+    the input and never accepts it as the output.
     """
     if any(isinstance(value, tuple) for value in history.columns.values):
         history = with_values(
@@ -32,41 +32,41 @@ def fitted(model: Model, history: History) -> Adapted:
     history = _with_whole_clients(model, history)
     if history.reading is None or not history.reading.fields.get("value"):
         return Adapted(model, history)
-    answering = {each.f for each in history if each.outcome == "ok" and not same(each.input, each.output)}
-    meant: dict[str, Value] = {}
-    for f, trial in _trials(model, history).items():
-        if f not in answering and trial.uses_input() and not trial.is_accepted():
-            if trial.is_accepted(output=None):
-                meant[f] = None
-            elif trial.is_accepted(output=True):
-                meant[f] = True
-    if not meant:
+    with_results = {each.f for each in history if each.outcome == "ok" and not same(each.input, each.output)}
+    assumed_outputs: dict[str, Value] = {}
+    for f, probe in _trials(model, history).items():
+        if f not in with_results and probe.uses_input() and not probe.is_accepted():
+            if probe.is_accepted(output=None):
+                assumed_outputs[f] = None
+            elif probe.is_accepted(output=True):
+                assumed_outputs[f] = True
+    if not assumed_outputs:
         return Adapted(model, history)
     notes = (
         f"{f} only echoes its input, so its result is assumed to be {format_model_value(it)}"
-        for f, it in meant.items()
+        for f, it in assumed_outputs.items()
         if it
     )
     history = with_values(
-        history, lambda it: replace(it, output=meant.get(it.f, it.output)) if it.outcome == "ok" else it
+        history, lambda it: replace(it, output=assumed_outputs.get(it.f, it.output)) if it.outcome == "ok" else it
     )
     return Adapted(model, history, tuple(notes))
 
 
 def fits(model: Model, history: History) -> bool:
-    """Whether the model accepts some answer of each operation. If not, the file may have been read wrongly."""
+    """Return whether the model accepts some result for each operation name. If not, the file may be misinterpreted."""
     return all(each.is_accepted() for each in _trials(model, fitted(model, history).history).values())
 
 
 def accepts_anything(model: Model, history: History) -> bool:
-    """Whether all operations that were tried may answer anything, in every state that they were tried in."""
+    """Return whether the model allows any result for every probed operation and state."""
     return all(each.is_free() for each in _trials(model, history).values())
 
 
 def _with_whole_clients(model: Model, history: History) -> History:
-    """The history with one process for each client, if the model looks at processes, as a lock does for its holder.
+    """Give each client a single process number if the model depends on it, as a lock does for its holder.
 
-    The reader gives a client a fresh process after a timeout, which could not release what the client holds.
+    The loader assigns a new process after a timeout, and that process could not release the client's lock.
     """
     clients = history.labels.clients
     if not clients or model.beside is Model.beside or not any(_looks_at_process(model, each) for each in history):
@@ -83,10 +83,10 @@ def _looks_at_process(model: Model, operation: Operation) -> bool:
 
 
 class _Trial:
-    """Answered operations of one name, each with a state to try it in.
+    """Successful operations with one name, each paired with a state in which to probe the model.
 
-    The model may raise anything for an operation that was read wrongly. That counts as no step here; the check itself
-    lets such an exception through.
+    A misinterpreted operation can make the model raise any exception. A probe treats that as an illegal step, whereas
+    the real check propagates it.
     """
 
     def __init__(self, model: Model) -> None:
@@ -117,15 +117,15 @@ class _Trial:
 
 
 def _trials(model: Model, history: History) -> dict[str, _Trial]:
-    """Follow the operations in the order of their calls. Each is tried at first, in its place, and after itself."""
-    trials = defaultdict[str, _Trial](lambda: _Trial(model))
+    """Replay the operations in call order. Pair each with the initial state and the states before and after it."""
+    probes = defaultdict[str, _Trial](lambda: _Trial(model))
     states: dict[Value, State] = {}
     for operation in (each for each in history if each.outcome == "ok" and each.f in model.functions):
-        trial = trials[operation.f]
-        if len(trial.cases) < 3 * TRIED:
+        probe = probes[operation.f]
+        if len(probe.cases) < 3 * TRIED:
             before = states.get(operation.key, model.initial)
-            unanswered = replace(operation, outcome="info", output=None)
-            after, *_ = trial.after(before, operation) or trial.after(before, unanswered) or [before]
-            trial.cases += [(state, operation) for state in (model.initial, before, after)]
+            indeterminate = replace(operation, outcome="info", output=None)
+            after, *_ = probe.after(before, operation) or probe.after(before, indeterminate) or [before]
+            probe.cases += [(state, operation) for state in (model.initial, before, after)]
             states[operation.key] = after
-    return trials
+    return probes

@@ -1,4 +1,4 @@
-"""Equality of values. Python holds that True == 1 == 1.0; a database that confuses them has lost what was written."""
+"""Type-strict equality of values. In Python True == 1 == 1.0, but a database must not confuse them."""
 
 from collections.abc import Hashable, Mapping, Sequence, Set
 from itertools import chain
@@ -6,14 +6,14 @@ from typing import Any, Final
 
 
 def is_default(value: object) -> bool:
-    """Whether programs give this value for a key that is missing: 0, an empty text or false."""
+    """Return whether the value is a common default for a missing key: 0, "" or false."""
     return value in (0, "")
 
 
 def same(a: object, b: object) -> bool:
-    """Whether two values are the same, in type as well, all the way down.
+    """Compare two values recursively, including their types. NaN equals NaN.
 
-    A history has a tuple for each list, set and object, so a tuple `a` may be the same as one of these.
+    Histories store lists, sets and objects as tuples, so a tuple `a` can also match one of these in `b`.
     """
     if type(a) is not type(b):
         return isinstance(a, tuple) and _has_same_items(a, b)
@@ -23,7 +23,7 @@ def same(a: object, b: object) -> bool:
 
 
 def _has_same_items(items: tuple[Hashable, ...], other: object) -> bool:
-    if isinstance(other, Mapping):  # JSON has made a text of each name
+    if isinstance(other, Mapping):  # JSON converts all keys to strings.
         pairs = {str(each[0]): each[1] for each in items if isinstance(each, tuple) and len(each) == 2}
         has_names = len(items) == len(other) and pairs.keys() == {*map(str, other)}
         return has_names and all(same(pairs[str(name)], value) for name, value in other.items())
@@ -33,8 +33,8 @@ def _has_same_items(items: tuple[Hashable, ...], other: object) -> bool:
 
 
 def hashable(answer: Any) -> Any:
-    """An answer of a model, made hashable. It is the `same` as a recorded value exactly if the answer is."""
-    if type(answer) in SIMPLE:  # The live check asks at each step, and the test for a Mapping is slow.
+    """Convert a model's output to a hashable value that is the `same` as exactly the same recorded values."""
+    if type(answer) in SIMPLE:  # The live check calls this at each step, and the Mapping test is slow.
         return answer
     if isinstance(answer, Mapping):
         return _HashableDict((name, hashable(value)) for name, value in answer.items())
@@ -49,9 +49,9 @@ class _HashableDict(dict[Hashable, Hashable]):
 
 
 def canonical(value: Hashable) -> Hashable:
-    """A stand-in that can be a dictionary key: those of two values are equal exactly if the values are the `same`.
+    """Return a dictionary key for the value. Two keys are equal if and only if their values are the `same`.
 
-    Tuples and frozen sets are looked into; any other type but the scalars has to take care of itself.
+    Tuples and frozensets are converted recursively. Other containers rely on their own equality.
     """
     if value is None or type(value) is int or type(value) is str:
         return value
@@ -65,14 +65,14 @@ def canonical(value: Hashable) -> Hashable:
 
 
 def all_canonical(values: Sequence[Hashable]) -> Sequence[Hashable]:
-    """The stand-ins of many values: the very same sequence if each of them is its own."""
+    """Return the canonical form of each value, without copying the sequence if all are already canonical."""
     return values if SIMPLE.issuperset(map(type, values)) else [*map(canonical, values)]
 
 
 def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
-    """Stand-ins that are equal exactly if the values are the `same`. They are quicker to make than `canonical` ones.
+    """Return keys that are equal if and only if the values are the `same`. This is faster than `canonical`.
 
-    A simple value stands for itself, and so does a tuple of these if all tuples are such.
+    A `SIMPLE` value is its own key, and so is a tuple if all tuples contain only such values.
     """
     are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(each for each in values if type(each) is tuple)))
     plain = SIMPLE | {tuple} if are_flat else SIMPLE
@@ -83,12 +83,12 @@ SIMPLE: Final = frozenset((int, str, type(None)))
 
 
 def on_key(key: object) -> str:
-    """The end of a phrase that names a key, as in ` on key "x"`; "" where operations have no keys."""
+    """Return a suffix such as ` on key "x"`, or "" if the key is None."""
     return "" if key is None else f" on key {format_model_value(key)}"
 
 
 def format_model_value(value: object) -> str:
-    """A value as people read it: nil, true, 3, "x", (1, 2)."""
+    """Format a value for display: nil, true, 3, "x", (1, 2)."""
     if value is None:
         return "nil"
     if isinstance(value, bool):

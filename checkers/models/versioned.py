@@ -1,6 +1,6 @@
-"""A value with a version: `put` replaces one version and says whether it did, `get` answers value and version.
+"""A versioned value: `put` is conditional on the current version, and `get` returns the value and its version.
 
-(`hold`, which sets both, exists in evidence only: what an answer proves.)
+`hold` sets both unconditionally. It occurs only in counterexamples.
 """
 
 from collections.abc import Sequence
@@ -20,9 +20,10 @@ from .values import same
 
 
 def versioned(initial: Value = None) -> Model:
-    """`put` has the input (value, version) and answers True or False, `get` answers (value, version).
+    """Return the model of a value that starts as `initial` with version 0.
 
-    It takes effect where its version is the current one, and the next one is its own. First is version 0 of `initial`.
+    `put` takes (value, version). If that version is current, it stores the value, increments the version and returns
+    True. Otherwise it returns False. `get` returns (value, version).
     """
     return Model(
         name="versioned",
@@ -40,9 +41,9 @@ def versioned(initial: Value = None) -> Model:
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """The history of who records a value and a version for everything, also for a get that asks and a put that answers.
+    """Normalize histories that record a (value, version) pair even as a get's input and a put's output.
 
-    Nothing is there in version 0. An error beside the answer of a put says that it was refused.
+    An empty value with version 0 is the initial value. A put that returns a pair was rejected if it also has an error.
     """
     initial, _ = cast("tuple[Value, int]", model.initial)
 
@@ -56,7 +57,7 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the object does with the operation."""
+    """Apply an operation to the state (value, version)."""
     assert isinstance(state, tuple)
     if operation.f == "get":
         return ((state, state),)
@@ -65,39 +66,39 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     value, version = arguments(operation)
     replaces = state[1] == version
     after = (value, version + 1) if replaces else state
-    return (replaces, after), (None, after)  # who answers nil does not say whether it did
+    return (replaces, after), (None, after)  # A nil result matches both outcomes.
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the value, cell 0, and the version, cell 1."""
-    found = operation.output if operation.outcome == "ok" else None
+    """Compile the operation. Cell 0 holds the value, and cell 1 the version."""
+    output = operation.output if operation.outcome == "ok" else None
     if operation.f != "put":
-        pair = operation.input if operation.f == "hold" else found
+        pair = operation.input if operation.f == "hold" else output
         if operation.f == "get" and operation.outcome != "ok":
             return ()
         if not isinstance(pair, tuple) or len(pair) != 2:
             return CANNOT
         return [Instruction(Opcode.PUT if operation.f == "hold" else Opcode.IS, *each) for each in enumerate(pair)]
     value, version = arguments(operation)
-    if found is False:
+    if output is False:
         return [Instruction(Opcode.ISNT, 1, int(version))]
-    if found is not None and found is not True:
+    if output is not None and output is not True:
         return CANNOT
-    there = Instruction(Opcode.IS if found else Opcode.WHERE, 1, int(version))
-    return [there, Instruction(Opcode.PUT, 0, value), Instruction(Opcode.PUT, 1, version + 1)]
+    version_check = Instruction(Opcode.IS if output else Opcode.WHERE, 1, int(version))
+    return [version_check, Instruction(Opcode.PUT, 0, value), Instruction(Opcode.PUT, 1, version + 1)]
 
 
 def blind(operation: Operation) -> Operation | None:
-    """The value and the version that were there when the operation had taken effect."""
+    """Return a `hold` of the value and version after the operation, or None if they are unknown."""
     if operation.outcome != "ok":
         return None
-    found = operation.output
-    if operation.f == "put" and found is True:
+    pair = operation.output
+    if operation.f == "put" and pair is True:
         value, version = arguments(operation)
-        found = value, version + 1
-    if not isinstance(found, tuple) or len(found) != 2 or type(found[1]) is not int:
+        pair = value, version + 1
+    if not isinstance(pair, tuple) or len(pair) != 2 or type(pair[1]) is not int:
         return None
-    return replace(operation, f="hold", input=found, output=None)
+    return replace(operation, f="hold", input=pair, output=None)
 
 
 def arguments(operation: Operation) -> tuple[Value, int]:
@@ -110,7 +111,7 @@ def arguments(operation: Operation) -> tuple[Value, int]:
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """What is wrong with the version that the culprit found or replaced."""
+    """Name the anomaly in the version that the culprit read or replaced."""
     puts = [each for each in operations if each.f == "put"]
     if culprit.f == "get":
         if culprit.outcome == "ok" and isinstance(culprit.output, tuple) and len(culprit.output) == 2:
@@ -136,7 +137,7 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
 
 
 def _passed(culprit: Operation, operations: Sequence[Operation]) -> str:
-    """The name for the answer of the culprit, whose version had been replaced."""
+    """Classify a read of a replaced version as a stale read, a lost write, or either."""
     old = _found(culprit)
     return stale_or_lost.name(
         culprit,
@@ -148,13 +149,13 @@ def _passed(culprit: Operation, operations: Sequence[Operation]) -> str:
 
 
 def _found(operation: Operation) -> int:
-    """The version that the operation found; -1 if that is not known."""
+    """Return the version that the operation observed, or -1 if it is unknown."""
     if operation.f == "put":
         return arguments(operation)[1] if operation.output is True else -1
-    found = operation.output
-    return found[1] if isinstance(found, tuple) and len(found) == 2 and isinstance(found[1], int) else -1
+    output = operation.output
+    return output[1] if isinstance(output, tuple) and len(output) == 2 and isinstance(output[1], int) else -1
 
 
 def took_no_effect(put: Operation) -> bool:
-    """Whether the put was answered so."""
+    """Return whether the put failed or returned False."""
     return put.outcome == "fail" or (put.outcome == "ok" and put.output is False)

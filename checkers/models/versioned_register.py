@@ -1,7 +1,7 @@
-"""A register whose database counts its versions, as the tests of etcd with Jepsen record it.
+"""A register with a version counter, as recorded by Jepsen's etcd tests.
 
-`read` → (version, value). `write` of a value, and `cas` of (expected, new), answer the version that they made; a `cas`
-that was refused answers False. At first there is version 0 of None. An answer without a version says nothing about it.
+`read` returns (version, value), initially (0, None). `write` takes a value and `cas` takes (expected, new). Both return
+the new version, but an unsuccessful `cas` returns False. A response without a version matches any version.
 """
 
 from collections.abc import Sequence
@@ -31,7 +31,7 @@ def versioned_register() -> Model:
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """What the register does, in any state."""
+    """Apply an operation to the state (version, value)."""
     version, value = cast("tuple[int, Value]", state)
     if operation.f == "read":
         return ((state, state),)
@@ -47,30 +47,30 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
-    """What the operation does to the version, cell 0, and the value, cell 1."""
-    found, known = operation.output, operation.outcome == "ok"
+    """Compile the operation. Cell 0 holds the version, and cell 1 the value."""
+    output, is_ok = operation.output, operation.outcome == "ok"
     if operation.f == "read":
-        if not known:
+        if not is_ok:
             return ()
-        version, value = found if isinstance(found, tuple) and len(found) == 2 else (None, found)
+        version, value = output if isinstance(output, tuple) and len(output) == 2 else (None, output)
         return [Instruction(Opcode.IS, 1, value), *([] if version is None else [Instruction(Opcode.IS, 0, version)])]
     expected = []
     new = operation.input
     if operation.f == "cas":
-        step((0, None), operation)  # which raises where the input is no pair
+        step((0, None), operation)  # Raises an error unless the input is a pair.
         old, new = cast("tuple[Value, Value]", new)
-        if known and found is False:
+        if is_ok and output is False:
             return [Instruction(Opcode.ISNT, 1, old)]
-        expected = [Instruction(Opcode.IS if known else Opcode.WHERE, 1, old)]
-    if known and found is False:
+        expected = [Instruction(Opcode.IS if is_ok else Opcode.WHERE, 1, old)]
+    if is_ok and output is False:
         return CANNOT
     changed = [Instruction(Opcode.ADD, 0, 1), Instruction(Opcode.PUT, 1, new)]
-    said = [Instruction(Opcode.IS, 0, found)] if known and found is not None and found is not True else []
-    return [*expected, *changed, *said]
+    version_check = [Instruction(Opcode.IS, 0, output)] if is_ok and output is not None and output is not True else []
+    return [*expected, *changed, *version_check]
 
 
 def agrees(answered: Value, allowed: object) -> bool:
-    """Whether the answer is the allowed one, as far as it names a version."""
+    """Return whether the response matches the allowed one. The version is compared only if it was recorded."""
     if isinstance(allowed, tuple):
         version, value = answered if isinstance(answered, tuple) and len(answered) == len(allowed) else (None, answered)
         return same(value, allowed[1]) and (version is None or same(version, allowed[0]))
@@ -78,8 +78,8 @@ def agrees(answered: Value, allowed: object) -> bool:
 
 
 def suits(history: History) -> bool:
-    """Whether those that change the register answer versions."""
+    """Return whether some `write` or `cas` returned an integer version."""
     columns = history.columns
     values = columns.values
-    said = {(values[f], values[output]) for f, output in set(zip(columns.f, columns.output, strict=True))}
-    return any(type(output) is int and f in ("write", "cas") for f, output in said)
+    results = {(values[f], values[output]) for f, output in set(zip(columns.f, columns.output, strict=True))}
+    return any(type(output) is int and f in ("write", "cas") for f, output in results)
