@@ -1,17 +1,16 @@
-"""Causal consistency of registers whose values are written once, over all keys together.
+"""Checks causal consistency of registers with unique values, across all keys or per key.
 
-An operation comes causally before another if its process did it earlier, if the other one read what it wrote, or
-through others in this way. A history is causally consistent exactly if none of four patterns is in it (Bouajjani, Enea,
-Guerraoui & Hamza, "On verifying causal consistency", POPL 2017, section 5, for the weakest of its variants, CC):
+The *causal order* is the transitive closure of process order and the order from each write to its reads. A history is
+causally consistent if and only if it has none of these patterns (Bouajjani, Enea, Guerraoui & Hamza, "On verifying
+causal consistency", POPL 2017, section 5, for the weakest variant, CC):
 
-* a read of a value that nobody wrote;
-* a cycle in the causal order;
-* a read of the initial value, causally after a write to the same key;
-* a read of an overwritten value: its write comes causally before another write to the key, which comes causally before
-  the read.
+- a read of a value that was never written;
+- a cycle in the causal order;
+- a read of the initial value, causally after a write to the same key;
+- a read of an overwritten value: another write to the key lies causally between the value's write and the read.
 
-`read` answers a value, None for the initial one; `write` has it as input. `delete` writes None: a read of None may have
-found any delete or the initial value, so it is wrong only if none of them will do.
+`write` takes a value, and `read` returns one, or None for the initial value. `delete` writes None, so a read of None is
+a violation only if neither the initial value nor any delete explains it.
 """
 
 from collections.abc import Sequence
@@ -37,32 +36,32 @@ class _Causal:
         return dict.fromkeys(("read", "write", "delete"), Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        wrong: list[ValueAnomaly] = []
+        anomalies: list[ValueAnomaly] = []
         parts = [history.operations] if self.together else list(history.by_key().values())
         for part in parts:
             operations = relevant(part)
-            wrong += from_nowhere(operations) or overwritten(operations)
+            anomalies += from_nowhere(operations) or overwritten(operations)
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         unknown = "" if reads else "no read succeeded, so there is nothing to check"
-        twice = repeated(history.operations)
-        if twice is not None:
-            wrong, unknown = (
+        repeated_write = repeated(history.operations)
+        if repeated_write is not None:
+            anomalies, unknown = (
                 [],
-                f"{format_model_value(twice.input)} was written twice, so reads cannot be matched to writes",
+                f"{format_model_value(repeated_write.input)} was written twice, so reads cannot be matched to writes",
             )
         where = "across all keys" if self.together else "(checked per key)"
-        return verdict(self.name, wrong, f"{reads} reads {where} are causally consistent", unknown=unknown)
+        return verdict(self.name, anomalies, f"{reads} reads {where} are causally consistent", unknown=unknown)
 
 
 causal: Checker = _Causal("causal", together=True)
-"""The checker of causal consistency."""
+"""Checks causal consistency across all keys."""
 
 causal_per_key: Checker = _Causal("causal-per-key", together=False)
-"""The checker of causal consistency of each key by itself: the session guarantees, and no value comes back."""
+"""Checks each key separately: the session guarantees hold, and no overwritten value reappears."""
 
 
 def repeated(operations: Sequence[Operation]) -> Operation | None:
-    """A write of a value that was written to the key before, or of None."""
+    """Return the first write that repeats a value on its key or writes None, if any."""
     seen = set()
     for each in operations:
         if each.f == "write":
@@ -74,19 +73,19 @@ def repeated(operations: Sequence[Operation]) -> Operation | None:
 
 
 def relevant(operations: Sequence[Operation]) -> list[Operation]:
-    """Reads that were answered, and what was written, as far as anybody saw: not what failed."""
-    found = {(canonical(each.key), canonical(each.output)) for each in operations if each.f == "read" and _ok(each)}
+    """Return the successful operations, and the deletes and observed writes whose outcome is unknown."""
+    observed = {(canonical(each.key), canonical(each.output)) for each in operations if each.f == "read" and _ok(each)}
     return [
         each
         for each in operations
         if (each.f in ("read", "write", "delete") and _ok(each))
-        or (each.f == "write" and each.outcome == "info" and (canonical(each.key), canonical(each.input)) in found)
+        or (each.f == "write" and each.outcome == "info" and (canonical(each.key), canonical(each.input)) in observed)
         or (each.f == "delete" and each.outcome == "info")
     ]
 
 
 def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Reads of what nobody wrote."""
+    """Find reads of values that were never written."""
     written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
     return [
         ValueAnomaly("value nobody wrote", each.output, (each,))
@@ -96,16 +95,16 @@ def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 
 
 def overwritten(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Cycles, and reads that come causally after the write that replaced what they found."""
+    """Find a cycle in the causal order or, if there is none, the reads of causally overwritten values."""
     past = CausalPast(operations)
     if past.unordered:
         return [ValueAnomaly("cycle in the causal order", None)]
-    wrong = []
+    anomalies = []
     for newer, read in past.missed():
-        found = operations[read].output
-        name = f"{'initial' if found is None else 'overwritten'} value read causally after it was replaced"
-        wrong.append(ValueAnomaly(name, found, (operations[newer], operations[read])))
-    return wrong
+        value = operations[read].output
+        name = f"{'initial' if value is None else 'overwritten'} value read causally after it was replaced"
+        anomalies.append(ValueAnomaly(name, value, (operations[newer], operations[read])))
+    return anomalies
 
 
 def _ok(operation: Operation) -> bool:

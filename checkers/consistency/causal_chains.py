@@ -1,4 +1,7 @@
-"""Finds the violations of causal consistency over all keys, and the guarantees of writes that each of them breaks."""
+"""Finds causal consistency violations across keys, and the write guarantees that each one violates.
+
+The *write guarantees* are monotonic writes and writes-follow-reads. A *chain* is a path in the causal order.
+"""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
@@ -17,11 +20,11 @@ from ..verdict import Evidence, Validity
 from .unclear_reads import Finding, named
 
 CHAINS: Final = 100
-"""How many violations of causal consistency are searched for one that breaks a single guarantee."""
+"""The maximum number of violations to search for one that breaks a single guarantee."""
 
 
 class _Chain(Struct, frozen=True):
-    """A violation of causal consistency, and the guarantees of writes that its causal chain relies on."""
+    """A causal consistency violation, and the write guarantees that its chain relies on."""
 
     evidence: Evidence
     guarantees: Guarantee
@@ -39,7 +42,7 @@ class CausalChains:
         self._past = CausalPast(self._steps)
 
     def finding(self, wanted: Guarantee) -> Finding:
-        """Whether a chain breaks this guarantee of writes. For all guarantees or none, any chain does."""
+        """Check whether a chain violates the `wanted` write guarantee. If `wanted` is 0 or ALL, any chain counts."""
         doubt = ""
         for number, chain in enumerate(self._chains()):
             if number == CHAINS:
@@ -52,9 +55,9 @@ class CausalChains:
                 doubt = f"the check stopped at a cycle in the causal order: {chain.evidence.sentences[0]}"
         return Finding(Validity.UNKNOWN if doubt else Validity.VALID, doubt)
 
-    def _is_relied_on(self, wanted: Guarantee) -> bool:
+    def _is_relied_on(self, guarantee: Guarantee) -> bool:
         """Whether the guarantee orders any two steps."""
-        earlier = "write" if wanted == Guarantee.MONOTONIC_WRITES else "read"
+        earlier = "write" if guarantee == Guarantee.MONOTONIC_WRITES else "read"
         processes = set()
         for step in self._steps:
             if step.f == "write" and step.process in processes:
@@ -76,41 +79,41 @@ class CausalChains:
             what = f"causally follows {named(self._model, self._of(newer))}, which overwrote the value that it read"
             yield self._chain("causally stale read", path, what)
 
-    def _of(self, place: int) -> Operation:
-        return self._recorded[self._steps[place].index]
+    def _of(self, position: int) -> Operation:
+        return self._recorded[self._steps[position].index]
 
     def _path(self, start: int, end: int) -> list[int]:
-        """A causal chain, without the steps in the middle of one process."""
+        """Return a shortest chain, keeping only the first and last of consecutive steps within one process."""
         path = shortest_path(start, end, self._past.following.__getitem__) or ()
-        onward = [self._is_in_session(one, other) for one, other in pairwise(path)]
-        is_inner = [False, *(before and after for before, after in pairwise(onward)), False]
-        return [place for place, skipped in zip(path, is_inner, strict=True) if not skipped]
+        is_session_edge = [self._is_in_session(one, other) for one, other in pairwise(path)]
+        is_inner = [False, *(before and after for before, after in pairwise(is_session_edge)), False]
+        return [position for position, skipped in zip(path, is_inner, strict=True) if not skipped]
 
     def _is_in_session(self, one: int, other: int) -> bool:
-        """Whether one process took the steps in this order. A read of its own later write leads back."""
+        """Return whether one process took the steps in this order. An edge to a read can also point backwards."""
         return one < other and self._steps[one].process == self._steps[other].process
 
-    def _chain(self, anomaly: str, path: Sequence[int], what: str) -> _Chain:
+    def _chain(self, anomaly: str, path: Sequence[int], description: str) -> _Chain:
         operations = [*dict.fromkeys(map(self._of, path))]
         names = {each.index: f"T{number}" for number, each in enumerate(operations, 1)}
         links, guarantees = [], Guarantee(0)
-        for places in pairwise(path):
-            one, other = (self._steps[place] for place in places)
-            is_in_session = self._is_in_session(*places)
+        for edge in pairwise(path):
+            one, other = (self._steps[position] for position in edge)
+            is_in_session = self._is_in_session(*edge)
             if is_in_session and other.f == "write":
                 guarantees |= Guarantee.MONOTONIC_WRITES if one.f == "write" else Guarantee.WRITES_FOLLOW_READS
             if one.index != other.index:
                 why = "in process order" if is_in_session else "which read its value"
                 links.append(f"{names[one.index]} comes before {names[other.index]}, {why}.")
         last = self._of(path[-1])
-        headline = f"{named(self._model, last)} {what}"
+        headline = f"{named(self._model, last)} {description}"
         return _Chain(
             Evidence(last.key, tuple(operations), anomaly, last.index, sentences=(headline, *links)), guarantees
         )
 
 
 def _traced(register: Versions) -> Iterator[Operation]:
-    """The reads and writes that certainly happened. The value of each is the index of its write."""
+    """Yield the reads and writes that certainly took effect, with each value replaced by the index of its write."""
     for each in filter(register.happened, register.operations):
         access = register.access[each.index]
         if access.reads in register.writers:

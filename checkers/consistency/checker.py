@@ -1,12 +1,12 @@
-"""Judges single operations at a level below linearizability, with evidence.
+"""Checks single operations at a consistency level below linearizability, and produces counterexamples.
 
-Sequential consistency implies all other levels here. These are judged by which write each read found. Where
-a value does not tell that, unclear_reads.py tries the possibilities.
+Sequential consistency implies all other levels here. The others depend on which write each read observed. If a value
+does not identify its write, unclear_reads.py tries the candidates.
 
-A history does not record the order of versions, so one session guarantee alone can hardly be broken: who writes 1, then
-2, and reads 1 may have had the writes swapped. So a guarantee about reads is judged as if writes kept their order, and
-a guarantee about writes as if reads did not go back. Over several keys, all four together imply causal consistency
-(Brzeziński, Sobaniec & Wawrzyniak, "From session causality to causal consistency", PDP 2004).
+A history does not record the version order, so a session guarantee can rarely be violated in isolation: if a process
+writes 1, writes 2 and reads 1, its writes may have been reordered. Read guarantees are therefore checked assuming the
+write guarantees, and vice versa. Across keys, all four together imply causal consistency (Brzeziński, Sobaniec &
+Wawrzyniak, "From session causality to causal consistency", PDP 2004).
 """
 
 from collections.abc import Sequence
@@ -32,7 +32,7 @@ from .sessions import SessionViolation, as_violation, find_broken
 from .unclear_reads import Finding, decide, violation
 
 MOST: Final = 40
-"""The most operations in evidence that is a list of all that were searched."""
+"""A sequential consistency violation with more operations than this is reported without a counterexample."""
 
 _OF_READS: Final = Guarantee.READ_YOUR_WRITES | Guarantee.MONOTONIC_READS
 _OF_WRITES: Final = Guarantee.MONOTONIC_WRITES | Guarantee.WRITES_FOLLOW_READS
@@ -46,7 +46,7 @@ _TITLES: Final = {
 
 
 def consistency(model: Model, level: str) -> Checker:
-    """The checker of a level of levels.py. Raises UsageError if the model does not allow it."""
+    """Return the checker for a level in levels.py. Raise UsageError if the model does not support the level."""
     if model.access is None and level != "sequential":
         why = "can only be checked for registers with a single initial value"
         raise UsageError(f"the level {level} {why}, not for the model {model.name}: try --level sequential")
@@ -62,15 +62,15 @@ class _Consistency(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         with without_collector():
-            found = self._finding(history, budget)
-            if found.validity is Validity.VALID and (doubt := self._doubt_about_clients(history, budget)):
-                found = Finding(Validity.UNKNOWN, doubt)
-        reason = f"{_TITLES.get(self.name, self.name)} {_SAID[found.validity]}{found.why and f': {found.why}'}"
-        evidence = () if found.evidence is None else (found.evidence,)
-        return Verdict(self.name, found.validity, reason, evidence, {"model": self.model.name, "level": self.name})
+            finding = self._finding(history, budget)
+            if finding.validity is Validity.VALID and (doubt := self._doubt_about_clients(history, budget)):
+                finding = Finding(Validity.UNKNOWN, doubt)
+        reason = f"{_TITLES.get(self.name, self.name)} {_SAID[finding.validity]}{finding.why and f': {finding.why}'}"
+        evidence = () if finding.evidence is None else (finding.evidence,)
+        return Verdict(self.name, finding.validity, reason, evidence, {"model": self.model.name, "level": self.name})
 
     def _doubt_about_clients(self, history: History, budget: Budget) -> str:
-        """Why the processes of the history may not be the sessions of its clients, if that can change the verdict."""
+        """Return why a pass is unreliable because processes may not match client sessions, or "" if it is reliable."""
         if count := history.labels.anonymous:
             return f"{count:,} operations have no client, so their sessions are unknown: pass --fields client=NAME"
         joined = rejoined(history)
@@ -88,37 +88,43 @@ class _Consistency(Struct, frozen=True):
         return decide(self.model, registers, self._weaker, budget, lambda: self._sequential(history, budget).holds)
 
     def _sequential(self, history: History, budget: Budget) -> Finding:
-        found = sequential(self.model).check(history, budget)
-        indexes = {*cast("Sequence[int]", found.details["operations"])}
-        if found.validity is not Validity.INVALID or len(indexes) > MOST:
-            return Finding(found.validity, found.reason)
-        return violation("no sequential order", [found.reason], (each for each in history if each.index in indexes))
+        verdict = sequential(self.model).check(history, budget)
+        indexes = {*cast("Sequence[int]", verdict.details["operations"])}
+        if verdict.validity is not Validity.INVALID or len(indexes) > MOST:
+            return Finding(verdict.validity, verdict.reason)
+        return violation("no sequential order", [verdict.reason], (each for each in history if each.index in indexes))
 
     def _weaker(self, registers: Sequence[Versions]) -> Finding:
-        """The finding on each key by itself, and then that on the causal chains through all keys."""
-        wanted = _GUARANTEES[self.name]
-        broken = [each for one in registers for each in find_broken(one, version_graph(one))] if wanted else []
+        """Check each key separately, and then the causal chains across keys if the level requires it."""
+        required = _GUARANTEES[self.name]
+        broken = (
+            [each for register in registers for each in find_broken(register, version_graph(register))]
+            if required
+            else []
+        )
         in_any_order = [each for each in broken if each.order == "any"]
         for each in in_any_order:
-            if _concerns(each, wanted):
+            if _concerns(each, required):
                 return as_violation(self.model, each, f"{self.name} broken")
-        chains = CausalChains(self.model, registers).finding(wanted) if not wanted or wanted & _OF_WRITES else None
+        chains = (
+            CausalChains(self.model, registers).finding(required) if not required or required & _OF_WRITES else None
+        )
         if chains is not None and chains.validity is not Validity.VALID:
             return chains
-        is_late = any(_concerns(each, wanted) for each in broken)
+        fails_in_real_time = any(_concerns(each, required) for each in broken)
         return Finding(
             Validity.VALID,
-            "but not if versions are in real-time order" if is_late else "",
-            lacks_premise=any(each.guarantees in _premises(wanted) for each in in_any_order),
+            "but not if versions are in real-time order" if fails_in_real_time else "",
+            lacks_premise=any(each.guarantees in _premises(required) for each in in_any_order),
         )
 
 
-def _premises(wanted: Guarantee) -> Guarantee:
-    """The guarantees of the other kind, which are taken for granted."""
-    return _OF_WRITES if wanted in _OF_READS else _OF_READS
+def _premises(required: Guarantee) -> Guarantee:
+    """Return the assumed guarantees: the write guarantees for a read guarantee, otherwise the read guarantees."""
+    return _OF_WRITES if required in _OF_READS else _OF_READS
 
 
-def _concerns(found: SessionViolation, wanted: Guarantee) -> bool:
-    """Whether the guarantee is broken, given those of the other kind."""
-    given = wanted | _premises(wanted)
-    return found.guarantees in given and (not found.guarantees or bool(found.guarantees & wanted))
+def _concerns(broken: SessionViolation, required: Guarantee) -> bool:
+    """Return whether the violation breaks the required guarantee, assuming its premises."""
+    in_force = required | _premises(required)
+    return broken.guarantees in in_force and (not broken.guarantees or bool(broken.guarantees & required))

@@ -1,4 +1,4 @@
-"""Gives the operations of one client to one process again, where the loader had to spread them over several."""
+"""Rejoins the operations of a client that the history loader split across several processes."""
 
 from itertools import count
 
@@ -9,16 +9,16 @@ from splitbrain.histories.operation import Operation
 
 
 def is_split(history: History) -> bool:
-    """Whether a client of the file became several processes, each with a session of its own."""
+    """Return whether the loader split a client into several processes, and thus into several sessions."""
     clients = [client for _, client in history.labels.clients]
     return int in map(type, clients) or len({*clients}) < len(clients)
 
 
 def rejoined(history: History) -> History | None:
-    """The history in which each client keeps its session; None if no client was split.
+    """Return the history with each client's session restored, or None if no client was split.
 
-    An operation of unknown outcome may take effect after later ones of its client, so it stays apart. So does an
-    operation that begins before the last one has ended.
+    An operation keeps a separate process if it overlaps the client's previous one, or if its outcome is unknown,
+    because it may then take effect after later operations.
     """
     if not is_split(history):
         return None

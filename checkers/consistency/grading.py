@@ -1,8 +1,7 @@
 """Finds the weaker guarantees that a history still meets: sequential consistency, sessions, bounded staleness.
 
-Linearizable keys keep all session guarantees, and have no stale reads, so only the others are looked at; sequential
-consistency is a question about all keys together. The work is bounded by the numbers below, not by time, so that the
-same history is always graded the same.
+Linearizable keys meet all session guarantees and have no stale reads, so only the other keys are checked for these.
+Sequential consistency involves all keys. The constants below limit work instead of time, for deterministic results.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -31,29 +30,34 @@ from .staleness import as_data as staleness_as_data
 from .staleness import sentence as how_stale
 
 OPERATIONS: Final = 20_000
-"""How many operations are looked at: of whole keys, those first that were used first."""
+"""The maximum number of operations to check. Keys are included whole, in order of first use."""
 
 SEARCHED: Final = 3_000
-"""Up to how many operations a sequential order is searched for, if none is found in linear time."""
+"""The longest history for which a sequential order is searched if the linear-time guess fails."""
 
 CONFIGURATIONS: Final = 1_000
-"""How many configurations that search may look at."""
+"""The maximum number of configurations that the search may visit."""
 
 CELLS: Final = 50_000
-"""How large the table of what must come before what may be."""
+"""The maximum size (operations times processes) of the precedence table in saturation.py."""
 
 SHOWN: Final = 2
-"""How many broken guarantees are explained in words."""
+"""The maximum number of session violations that `lines` explains."""
 
 
 @dataclass(frozen=True)
 class Graded:
-    """Which weaker guarantees a history that is not linearizable still meets.
+    """The weaker guarantees that a non-linearizable history still meets.
 
-    `keys` are those that were looked at, `left_out` counts others that may not be linearizable. `guarantees` has the
-    status of each session guarantee (sessions.py). It rests on the `traced` reads, whose value only one write can have
-    written; the `untraced` ones say nothing. Like `staleness` it is empty where the model is no register. `broken`
-    shows the first violation of each kind. `key_by_key`: each key alone is sequentially consistent.
+    Attributes:
+        key_by_key: Whether each key is sequentially consistent, although no order was found for all keys together.
+        keys: The keys that were checked.
+        left_out: The number of suspect keys that were not checked.
+        traced: The number of reads whose value identifies a single write. `guarantees` is based on these.
+        untraced: The number of other reads.
+        guarantees: The status of each session guarantee (see sessions.py). Empty unless the model is a register.
+        broken: The first violation of each kind.
+        staleness: The staleness of each checked key. Empty unless the model is a register.
     """
 
     model: Model
@@ -69,15 +73,15 @@ class Graded:
     repeated: int = 0
     """How many acknowledged writes have a value that is not unique."""
     split: bool = False
-    """Whether a client of the file became several processes, each with a session of its own."""
+    """Whether the loader split a client into several processes, and thus into several sessions."""
     anonymous: bool = False
     """Whether the file has operations without a client."""
 
 
 def grade(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None = None) -> Graded:
-    """Find out which weaker guarantees a history still meets.
+    """Determine which weaker guarantees a history still meets.
 
-    `suspects` are the keys that may not be linearizable, None for all.
+    `suspects` are the keys that may not be linearizable, or None for all keys.
     """
     with without_collector():
         return _graded(history, model, budget, suspects)
@@ -85,24 +89,24 @@ def grade(history: History, model: Model, budget: Budget, suspects: Collection[V
 
 def _graded(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None) -> Graded:
     deadline = None if budget.seconds is None else monotonic() + budget.seconds
-    judged, left_out = _judged(model, history, suspects)
+    by_key, left_out = _judged(model, history, suspects)
     registers: dict[Value, tuple[Versions, VersionGraph]] = {}
     broken: list[SessionViolation] = []
     if model.access is not None:
-        chosen = History(tuple(operation for own in judged.values() for operation in own))
+        chosen = History(tuple(operation for operations in by_key.values() for operation in operations))
         registers = {each.key: (each, version_graph(each)) for each in versions(model, chosen)}
         for register, graph in registers.values():
             broken += find_broken(register, graph, [(each.guarantees, each.order) for each in broken])
-    found = _sequential(model, history, registers, deadline)
-    if found.validity is Validity.VALID and history.labels.anonymous:  # Such operations fit almost any order.
-        found = Sequential(Validity.UNKNOWN, "some operations have no client")
-    alone = found.validity is not Validity.VALID and found.scope == "all keys" and not left_out
-    alone = alone and not history.labels.anonymous
+    result = _sequential(model, history, registers, deadline)
+    if result.validity is Validity.VALID and history.labels.anonymous:  # Such operations fit almost any order.
+        result = Sequential(Validity.UNKNOWN, "some operations have no client")
+    key_by_key = result.validity is not Validity.VALID and result.scope == "all keys" and not left_out
+    key_by_key = key_by_key and not history.labels.anonymous
     return Graded(
         model,
-        found,
-        alone and bool(registers) and all(_by_itself(model, *each) for each in registers.values()),
-        tuple(judged),
+        result,
+        key_by_key and bool(registers) and all(_by_itself(model, *each) for each in registers.values()),
+        tuple(by_key),
         left_out,
         sum(len(readers) for each, _ in registers.values() for readers in each.readers.values()),
         sum(len(each.unwritten) + len(each.ambiguous) for each, _ in registers.values()),
@@ -123,16 +127,18 @@ def _repeated(register: Versions) -> int:
 def _judged(
     model: Model, history: History, suspects: Collection[Value] | None
 ) -> tuple[Mapping[Value, Sequence[Operation]], int]:
-    """The operations of those keys that are looked at, and how many keys are left out."""
+    """Return the operations of each key to check, and the number of suspect keys that exceed the limit."""
     objects: dict[Value, list[Operation]] = {}
     if model.partition is not Model.partition:
         for operation in history.operations:
             objects.setdefault(model.partition(operation), []).append(operation)
-    many = {key: len(own) for key, own in objects.items()} or sizes(history)
-    many = {key: size for key, size in many.items() if suspects is None or key in suspects}
-    looked_at = [key for key, so_far in zip(many, accumulate(many.values()), strict=True) if so_far <= OPERATIONS]
-    judged = {key: objects[key] for key in looked_at} if objects else on_keys(history, looked_at)
-    return judged, len(many) - len(looked_at)
+    counts = {key: len(operations) for key, operations in objects.items()} or sizes(history)
+    counts = {key: size for key, size in counts.items() if suspects is None or key in suspects}
+    selected_keys = [
+        key for key, so_far in zip(counts, accumulate(counts.values()), strict=True) if so_far <= OPERATIONS
+    ]
+    by_key = {key: objects[key] for key in selected_keys} if objects else on_keys(history, selected_keys)
+    return by_key, len(counts) - len(selected_keys)
 
 
 def _sequential(
@@ -151,8 +157,8 @@ def _sequential(
     if model.access is not None:
         others = History(tuple(each for each in history.operations if model.partition(each) not in known))
         registers = {each.key: (each, version_graph(each)) for each in versions(model, others)} | dict(known)
-    most = CONFIGURATIONS if len(history) <= SEARCHED else 0
-    return decide(model, history.operations, registers, deadline=deadline, configurations=most, cells=CELLS)
+    limit = CONFIGURATIONS if len(history) <= SEARCHED else 0
+    return decide(model, history.operations, registers, deadline=deadline, configurations=limit, cells=CELLS)
 
 
 def _by_itself(model: Model, register: Versions, graph: VersionGraph) -> bool:
@@ -161,7 +167,7 @@ def _by_itself(model: Model, register: Versions, graph: VersionGraph) -> bool:
 
 
 def suspects(verdict: Verdict) -> Collection[Value] | None:
-    """The keys that a verdict of linearizability leaves in doubt; None if it does not name them all."""
+    """Return the invalid and undecided keys of a linearizability verdict, or None if it does not list them all."""
     counts = cast("Mapping[str, int]", verdict.details["keys"])
     listed = cast("Sequence[Mapping[str, Value]]", verdict.details["by_key"])
     named = frozenset(each["key"] for each in listed if each["validity"] != Validity.VALID)
@@ -169,31 +175,31 @@ def suspects(verdict: Verdict) -> Collection[Value] | None:
 
 
 def lines(graded: Graded) -> tuple[str, ...]:
-    """A few lines for people: what it still is, why there is no sequential order, which guarantees are kept."""
-    found = graded.sequential
-    told = [headline(graded)]
-    if found.validity is Validity.INVALID:
-        told.append(f"no sequential order: {found.reason}")
+    """Return the report lines: the headline, why no sequential order exists, and the session guarantees."""
+    result = graded.sequential
+    report = [headline(graded)]
+    if result.validity is Validity.INVALID:
+        report.append(f"no sequential order: {result.reason}")
     if graded.guarantees:
-        told.append(f"session guarantees: {_in_words(graded)}")
-    shown = [sentence(graded.model, each) for each in graded.broken]
-    told += [each for each in shown if each != found.reason][:SHOWN]
-    if graded.left_out and graded.keys:  # else nothing was looked at, which the headline says
+        report.append(f"session guarantees: {_in_words(graded)}")
+    explanations = [sentence(graded.model, each) for each in graded.broken]
+    report += [each for each in explanations if each != result.reason][:SHOWN]
+    if graded.left_out and graded.keys:  # If no key was checked, the headline already reports the limit.
         keys = "suspect key was" if graded.left_out == 1 else "suspect keys were"
-        told.append(f"{graded.left_out} more {keys} not checked: too many operations")
-    return tuple(told)
+        report.append(f"{graded.left_out} more {keys} not checked: too many operations")
+    return tuple(report)
 
 
 def headline(graded: Graded) -> str:
-    """The grade in one sentence."""
-    found = graded.sequential
+    """Summarize the result in one sentence."""
+    result = graded.sequential
     each = ", but each individual key is sequentially consistent" if graded.key_by_key else ""
-    if found.validity is Validity.VALID:
+    if result.validity is Validity.VALID:
         text = "not linearizable, but sequentially consistent"
-    elif found.validity is Validity.INVALID:
+    elif result.validity is Validity.INVALID:
         text = f"neither linearizable nor sequentially consistent{each}"
     else:
-        text = f"not linearizable; unknown whether sequentially consistent ({found.reason}){each}"
+        text = f"not linearizable; unknown whether sequentially consistent ({result.reason}){each}"
     if not graded.staleness:
         return text
     if any(each.least or each.unexplained for each in graded.staleness) or not graded.untraced + graded.repeated:
@@ -210,7 +216,7 @@ def _in_words(graded: Graded) -> str:
         "broken": "violated",
         "broken-in-real-time": "violated if versions are in real-time order",
     }
-    told = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
+    statuses = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
     limits = {
         f"only {graded.traced} of {graded.traced + graded.untraced} reads match a single write": graded.untraced,
         "some values were written more than once": graded.repeated,
@@ -218,12 +224,12 @@ def _in_words(graded: Graded) -> str:
         "a client begins a new session after an unknown outcome, or while it waits for a response": graded.split,
         "operations without a client belong to no session": graded.anonymous,
     }
-    but = ", and ".join(limit for limit, applies in limits.items() if applies)
-    if not but:
-        return "all hold" if is_held else ", ".join(told)
-    broken = [text for text, state in zip(told, graded.guarantees.values(), strict=True) if state != "held"]
+    caveats = ", and ".join(limit for limit, applies in limits.items() if applies)
+    if not caveats:
+        return "all hold" if is_held else ", ".join(statuses)
+    broken = [text for text, state in zip(statuses, graded.guarantees.values(), strict=True) if state != "held"]
     others = "no other" if broken else "no"
-    return ", ".join((*broken, *[f"{others} violation found, but {but}"] * (len(broken) < len(told))))
+    return ", ".join((*broken, *[f"{others} violation found, but {caveats}"] * (len(broken) < len(statuses))))
 
 
 def _excluded(state: str) -> str:
@@ -231,16 +237,16 @@ def _excluded(state: str) -> str:
 
 
 def as_data(graded: Graded) -> dict[str, object]:
-    """The grade as `--json` and `results.json` have it."""
-    found = graded.sequential
+    """Return the result in the format of `--json` and `results.json`."""
+    result = graded.sequential
     return {
         "sentence": headline(graded),
         "sequential": {
-            "validity": found.validity.value,
-            "reason": found.reason,
-            "scope": found.scope,
-            "operations": found.operations,
-            "ordered": len(found.order),
+            "validity": result.validity.value,
+            "reason": result.reason,
+            "scope": result.scope,
+            "operations": result.operations,
+            "ordered": len(result.order),
         },
         "sequential_key_by_key": graded.key_by_key,
         "keys": graded.keys,

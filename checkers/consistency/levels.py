@@ -1,4 +1,4 @@
-"""The names of the levels of consistency for single operations. Their checker is in checker.py."""
+"""The consistency levels for single operations. checker.py checks them."""
 
 from typing import Final
 
@@ -15,10 +15,10 @@ MEANINGS: Final = {
     "sequential": "all operations fit one total order that respects each process's order",
     LINEARIZABLE: "sequential, and the order respects real time",
 }
-"""The promise of each level, in a line."""
+"""A one-line definition of each level."""
 
 WITHOUT_TIMES: Final = MEANINGS.keys() - {LINEARIZABLE}
-"""The levels for which real time does not count."""
+"""The levels that ignore real time."""
 
 ALIASES: Final = {
     "session": SESSIONS,
@@ -27,4 +27,3 @@ ALIASES: Final = {
     "sequential-consistency": "sequential",
     "linearizability": LINEARIZABLE,
 }
-"""Other names."""

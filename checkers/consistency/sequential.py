@@ -1,16 +1,15 @@
-"""Sequential consistency, over all keys together: is there one order of all operations that keeps the order of each
-process, whatever real time says, and that the model allows?
+"""Checks sequential consistency: the model allows some total order of all operations that respects process order.
 
 Lamport, "How to make a multiprocessor computer that correctly executes multiprocess programs" (IEEE Trans. Computers
-1979). It does not compose: every key may be sequentially consistent by itself, and all together not. To decide it is
-NP-complete even where values are written once (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997), so
-`unknown` is an answer. On registers, in this order:
+1979). Real time is ignored. The property is not compositional: it can hold for each key but not for all keys together.
+Deciding it is NP-complete even with unique values (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997),
+so the verdict may be unknown. Registers go through all of these steps, and other models only through the last:
 
-1. What no order explains: a value that nobody can have written; two successful compare-and-sets of one value; session
-   guarantees of one key that do not hold together (sessions.py).
-2. A guess, verified (orders/sequential_orders.py).
-3. What follows from what was found, until there is a cycle or nothing new (orders/saturation.py); then a better guess.
-4. A bounded search (orders/interleaving.py), one key at a time and then all; for other models, this alone.
+1. Look for simple violations: a value that was never written, two successful compare-and-sets of one value, or
+   conflicting session guarantees on one key (sessions.py).
+2. Guess an order, and verify it (orders/sequential_orders.py).
+3. Derive precedences until they form a cycle or reach a fixed point (orders/saturation.py), and guess again.
+4. Run a bounded search (orders/interleaving.py), first per key and then across all keys.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -34,18 +33,19 @@ from ..verdict import Validity, Verdict
 from .sessions import find_broken, sentence
 
 CONFIGURATIONS: Final = 20_000
-"""How many configurations the search looks at, at most."""
+"""The default limit on the configurations that the search visits."""
 
 Scope = Literal["all keys", "one key"]
 
 
 @dataclass(frozen=True)
 class Sequential:
-    """Whether there is a sequential order.
+    """The result of a sequential consistency check.
 
-    `order` is one, of operation indexes, verified. `operations` are those that show that there is none: by themselves
-    they have none either. `scope` says whether they are all of one key, so that not even that key is sequentially
-    consistent by itself.
+    Attributes:
+        order: If valid, the operation indexes in a verified sequential order.
+        operations: If invalid, the indexes of a subset of operations that has no sequential order either.
+        scope: "one key" if that subset is on a single key.
     """
 
     validity: Validity
@@ -56,7 +56,7 @@ class Sequential:
 
 
 def sequential(model: Model) -> Checker:
-    """The checker of sequential consistency over all keys together."""
+    """Return a checker for sequential consistency across all keys."""
     return _Sequential(model)
 
 
@@ -69,27 +69,27 @@ def decide(
     configurations: int = CONFIGURATIONS,
     cells: int = CELLS,
 ) -> Sequential:
-    """Whether there is a sequential order of the operations.
+    """Decide whether the operations have a sequential order.
 
-    `registers` holds for a register model all keys, else nothing. `deadline` is a time of `monotonic`; at most so many
-    `configurations` are searched (0: none), and so many `cells` filled while following what must come before what.
+    `registers` has an entry for every key if the model is a register, and is empty otherwise. `deadline` is a
+    `monotonic` time. `configurations` limits the search (0 disables it), and `cells` limits the precedence table.
     """
-    both = list(registers.values())
-    for register, graph in both:
+    pairs = list(registers.values())
+    for register, graph in pairs:
         impossible = ruled_out(model, register, graph)
         if impossible is not None:
             return impossible
     links: Sequence[tuple[int, int]] = ()
-    if both:
-        each, graphs = [register for register, _ in both], [graph for _, graph in both]
-        order = guess(each, graphs)
+    if pairs:
+        all_versions, graphs = [register for register, _ in pairs], [graph for _, graph in pairs]
+        order = guess(all_versions, graphs)
         if order is not None and is_sequential(model, operations, order):
             return _found(operations, order)
-        saturated = saturate(each, deadline, cells)
+        saturated = saturate(all_versions, deadline, cells)
         if saturated.cycle:
             return _cyclic(model, saturated)
         links = saturated.links
-        order = guess(each, graphs, saturated.writes) if saturated.complete else None
+        order = guess(all_versions, graphs, saturated.writes) if saturated.complete else None
         if order is not None and is_sequential(model, operations, order):
             return _found(operations, order)
     if not configurations:
@@ -98,44 +98,47 @@ def decide(
 
 
 def ruled_out(model: Model, register: Versions, graph: VersionGraph) -> Sequential | None:
-    """What rules out any order of the operations on this key alone, in near linear time; None if nothing was found."""
+    """Look for a violation on a single key, in nearly linear time. Return None if none is found."""
     key = on_key(register.key)
     for read in register.unwritten:
-        what = f"{model.describe(read)} by process {read.process}{key} observed a value with no possible writer"
-        return Sequential(Validity.INVALID, what, operations=(read.index,), scope="one key")
+        reason = f"{model.describe(read)} by process {read.process}{key} observed a value with no possible writer"
+        return Sequential(Validity.INVALID, reason, operations=(read.index,), scope="one key")
     for one, two in _swapped_twice(register):
         both = " and ".join(f"{model.describe(each)} by process {each.process}" for each in (one, two))
-        what = f"{both}{key} both took effect, on a value that was written once"
+        reason = f"{both}{key} both took effect, on a value that was written once"
         operations = _with_writers(register, (one, two))
-        return Sequential(Validity.INVALID, what, operations=operations, scope="one key")
+        return Sequential(Validity.INVALID, reason, operations=operations, scope="one key")
     if graph.cyclic and graph.cycles(ALWAYS | ALL):
         broken = next(each for each in find_broken(register, graph) if each.order == "any")
-        shown = [each for step in broken.cycle for each in (step.older, step.newer) if each is not None]
-        operations = _with_writers(register, shown)
+        involved = [each for step in broken.cycle for each in (step.older, step.newer) if each is not None]
+        operations = _with_writers(register, involved)
         return Sequential(Validity.INVALID, sentence(model, broken), operations=operations, scope="one key")
     return None
 
 
 def _with_writers(register: Versions, operations: Iterable[Operation]) -> tuple[int, ...]:
-    """The indexes of the operations, of those who wrote what they found, and of who shows that all that happened."""
-    shown = {operation.index: operation for operation in operations}
-    work = list(shown.values())
+    """Return the indexes of the operations and, transitively, of the operations needed to explain them.
+
+    These are the write behind each read, and one reader of each write whose outcome is unknown.
+    """
+    included = {operation.index: operation for operation in operations}
+    work = list(included.values())
     for operation in work:
         writer = register.writers.get(register.access[operation.index].reads)
         reader = operation if operation.outcome == "ok" else register.readers[register.left(operation)][0]
         for other in (writer, reader):
-            if other is not None and other.index not in shown:
-                shown[other.index] = other
+            if other is not None and other.index not in included:
+                included[other.index] = other
                 work.append(other)
-    return tuple(sorted(shown))
+    return tuple(sorted(included))
 
 
 def _swapped_twice(register: Versions) -> Iterator[tuple[Operation, Operation]]:
     swaps: dict[Hashable, Operation] = {}
     for operation in register.operations:
-        done = register.access[operation.index]
-        if done.writes is not ANY and done.reads in register.writers and register.happened(operation):
-            first = swaps.setdefault(done.reads, operation)
+        access = register.access[operation.index]
+        if access.writes is not ANY and access.reads in register.writers and register.happened(operation):
+            first = swaps.setdefault(access.reads, operation)
             if first is not operation:
                 yield first, operation
 
@@ -146,10 +149,10 @@ def _found(operations: Sequence[Operation], order: tuple[int, ...]) -> Sequentia
 
 def _cyclic(model: Model, saturated: Saturation) -> Sequential:
     keys = {model.partition(each) for each in saturated.involved}
-    told = "; ".join(_told(model, link) for link in saturated.cycle)
+    explanation = "; ".join(_told(model, link) for link in saturated.cycle)
     scope: Scope = "one key" if len(keys) == 1 else "all keys"
     return Sequential(
-        Validity.INVALID, f"dependency cycle: {told}", operations=_indexes(saturated.involved), scope=scope
+        Validity.INVALID, f"dependency cycle: {explanation}", operations=_indexes(saturated.involved), scope=scope
     )
 
 
@@ -181,20 +184,20 @@ def _searched(
     for operation in operations:
         objects.setdefault(model.partition(operation), []).append(operation)
     if len(objects) > 1:
-        for key, own in objects.items():
-            found = interleave(model, own, links, deadline, configurations // len(objects))
-            if found.order is None and not found.reason:
-                what = f"the operations{on_key(key)} alone have no sequential order"
-                return Sequential(Validity.INVALID, what, operations=_indexes(own), scope="one key")
-    found = interleave(model, operations, links, deadline, configurations)
-    if found.order is None:
-        if found.reason:
-            return Sequential(Validity.UNKNOWN, found.reason)
+        for key, key_operations in objects.items():
+            result = interleave(model, key_operations, links, deadline, configurations // len(objects))
+            if result.order is None and not result.reason:
+                reason = f"the operations{on_key(key)} alone have no sequential order"
+                return Sequential(Validity.INVALID, reason, operations=_indexes(key_operations), scope="one key")
+    result = interleave(model, operations, links, deadline, configurations)
+    if result.order is None:
+        if result.reason:
+            return Sequential(Validity.UNKNOWN, result.reason)
         scope: Scope = "one key" if len(objects) == 1 else "all keys"
         return Sequential(Validity.INVALID, "all orders were tried", operations=_indexes(operations), scope=scope)
-    if not is_sequential(model, operations, found.order):
+    if not is_sequential(model, operations, result.order):
         return Sequential(Validity.UNKNOWN, "the search returned an invalid order, which is a bug in the checker")
-    return _found(operations, found.order)
+    return _found(operations, result.order)
 
 
 def _indexes(operations: Sequence[Operation]) -> tuple[int, ...]:
@@ -215,6 +218,6 @@ class _Sequential:
             registers = {each.key: (each, version_graph(each)) for each in versions(self.model, history)}
         deadline = None if budget.seconds is None else monotonic() + budget.seconds
         configurations = CONFIGURATIONS if budget.configurations is None else budget.configurations
-        found = decide(self.model, history.operations, registers, deadline=deadline, configurations=configurations)
-        details = {"scope": found.scope, "operations": found.operations, "ordered": len(found.order)}
-        return Verdict(self.name, found.validity, found.reason, details=details)
+        result = decide(self.model, history.operations, registers, deadline=deadline, configurations=configurations)
+        details = {"scope": result.scope, "operations": result.operations, "ordered": len(result.order)}
+        return Verdict(self.name, result.validity, result.reason, details=details)

@@ -1,27 +1,27 @@
-"""Session guarantees on registers: what each process may rely on from one of its operations to the next.
+"""Checks session guarantees on registers.
 
-Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS 1994). A register has one order of
-versions, the initial one first; a successful compare-and-set comes after the version that it found. If a process does
-one operation and later another on the same register, then of the versions
+Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS 1994). A register has a single *version
+order*, in which the initial value comes first and a successful compare-and-set follows the version that it read. For
+the operations of one process on one register:
 
-* read-your-writes: what it reads is not older than what it wrote;
-* monotonic-reads: what it reads is not older than what it had read;
-* monotonic-writes: what it writes is newer than what it had written;
-* writes-follow-reads: what it writes is newer than what it had read.
+- read-your-writes: a read is not older than an earlier write;
+- monotonic-reads: a read is not older than an earlier read;
+- monotonic-writes: a write is newer than an earlier write;
+- writes-follow-reads: a write is newer than an earlier read.
 
-The order itself is not recorded, so a guarantee is broken if no order at all keeps it: what it asks for goes round in
-a cycle. Two kinds of orders are asked:
+The version order is not recorded, so a guarantee is violated only if its constraints form a cycle. There are two kinds
+of violation:
 
-* `any`: no order keeps it, however the system arranges versions;
-* `real-time`: no order that respects real time between writes does, as in any system with a leader. Systems that order
-  by skewed clocks may keep the guarantee and break real time instead. (Such an order always has the last two.)
+- `any`: no version order satisfies the guarantee.
+- `real-time`: no version order that respects real time between writes does. Leader-based systems use such an order,
+  which provides the last two guarantees. Systems that order writes by skewed clocks may violate real time instead.
 
-Where each guarantee can be kept, but not several at once, they are reported together: who reads the second write of a
-process, then its first, had its reads go backwards, or the writes were swapped; no history tells which.
+Guarantees that can hold separately but not together are reported as a set. For example, if a process reads another's
+second write and then its first, either the reads went backwards or the writes were reordered.
 
-Everything is judged per key, by traceable values (orders/versions.py). Values that were written several times count
-in `broken` only where a process misses its own write whichever writer it read from; the checker tries their writers
-(unclear_reads.py). A process that goes on under a fresh number after an unknown outcome begins a new session.
+Each key is checked separately, using traceable values (orders/versions.py). `broken` considers a repeated value only if
+a process misses its own write under every possible writer. The checker also tries each writer (unclear_reads.py). A
+client that takes a new process number after an unknown outcome begins a new session.
 """
 
 from bisect import bisect_left
@@ -52,16 +52,16 @@ SINGLE: Final = tuple(Guarantee)
 _SETS_BY_SIZE: Final = tuple(
     tuple(sum(each.value for each in some) for some in combinations(SINGLE, size)) for size in range(len(SINGLE) + 1)
 )
-"""All sets of guarantees, small ones first."""
+"""The bit masks of all sets of guarantees, grouped by increasing size."""
 
 _STARTS: Final = 4
-"""From how many of the versions on cycles a short cycle is looked for."""
+"""The number of start versions to try when looking for a short cycle."""
 
 
 class Step(Struct, frozen=True):
-    """Because of `because`, the version that `older` wrote or found is not newer than that of `newer`.
+    """An edge of a cycle: the version that `older` wrote or read is not newer than the version of `newer`.
 
-    `because` is the title of a guarantee, `real-time`, `compare-and-set` or `initial`; of the last, `older` is None.
+    `because` is the title of a guarantee, `real-time`, `compare-and-set` or `initial`. For `initial`, `older` is None.
     """
 
     because: str
@@ -70,9 +70,9 @@ class Step(Struct, frozen=True):
 
 
 class SessionViolation(Struct, frozen=True):
-    """Guarantees of which not all can hold on this key, though any fewer can. `cycle` shows it.
+    """A minimal set of guarantees that cannot hold together on a key, and the cycle that proves it.
 
-    No guarantee at all: there is no such order of the versions, whatever is guaranteed.
+    An empty set means that no version order of this kind exists, regardless of any guarantee.
     """
 
     key: Value
@@ -82,14 +82,14 @@ class SessionViolation(Struct, frozen=True):
 
 
 def sessions(model: Model) -> Checker:
-    """The checker of the four guarantees, for a register model. Each key is judged by itself."""
+    """Return a checker for the four session guarantees on a register model. It checks each key separately."""
     return _Sessions(model)
 
 
 def broken(model: Model, history: History) -> tuple[SessionViolation, ...]:
-    """The smallest sets of guarantees that do not hold, key by key, and what shows it.
+    """Return the minimal sets of violated guarantees for each key. Raise UsageError unless the model is a register.
 
-    Those without an order are not repeated for orders in real time. Raises UsageError for a model that is no register.
+    A set that is violated in any order is not reported again for real-time order.
     """
     return tuple(found for each in versions(model, history) for found in find_broken(each, version_graph(each)))
 
@@ -97,53 +97,54 @@ def broken(model: Model, history: History) -> tuple[SessionViolation, ...]:
 def find_broken(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
 ) -> Iterator[SessionViolation]:
-    """The smallest sets that do not hold, apart from those that contain one of the same order that is known."""
-    everywhere = _nodes(graph.cyclic)
-    beside_the_graph = {
+    """Yield the minimal sets of violated guarantees, except those that a `known` violation already implies."""
+    cyclic_nodes = _nodes(graph.cyclic)
+    special_cases = {
         Guarantee.READ_YOUR_WRITES: _missed_own_writes(register),
         Guarantee.WRITES_FOLLOW_READS: _read_of_own_later_write(register),
     }
-    found: list[int] = []
+    reported: list[int] = []
     orders: tuple[tuple[Order, int], ...] = (("any", ALWAYS), ("real-time", ALWAYS | REAL_TIME))
     for order, always in orders:
-        found += [guarantees.value for guarantees, of in known if of == order]
-        for guarantee, steps in beside_the_graph.items():
-            if order in steps and {0, guarantee.value}.isdisjoint(found) and not graph.cycles(always, everywhere):
-                found.append(guarantee.value)
+        reported += [guarantees.value for guarantees, known_order in known if known_order == order]
+        for guarantee, steps in special_cases.items():
+            if order in steps and {0, guarantee.value}.isdisjoint(reported) and not graph.cycles(always, cyclic_nodes):
+                reported.append(guarantee.value)
                 yield SessionViolation(register.key, guarantee, order, steps[order])
-        nodes = everywhere
+        nodes = cyclic_nodes
         for sets in _SETS_BY_SIZE:
-            alone = sum(guarantee.value for guarantee in SINGLE if guarantee.value in found)
-            nodes = _nodes(graph.cycles(always | ALL & ~alone, nodes))
+            violated_singly = sum(guarantee.value for guarantee in SINGLE if guarantee.value in reported)
+            nodes = _nodes(graph.cycles(always | ALL & ~violated_singly, nodes))
             if not nodes:
                 break
             for guarantees in sets:
-                if any(known & guarantees == known for known in found):
+                if any(known & guarantees == known for known in reported):
                     continue
                 cyclic = graph.cycles(always | guarantees, nodes)
                 if cyclic:
-                    found.append(guarantees)
+                    reported.append(guarantees)
                     yield SessionViolation(
                         register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees)
                     )
 
 
 def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
-    """For each order, the first read that misses the last write of its process although a value is not traceable.
+    """Find the first read-your-writes violation of each `Order` that involves an untraceable value.
 
-    The read found the initial value, or a value whose writers until then had all returned before this write was called.
+    The read returned either the initial value, or a value whose possible writers had all returned before the process
+    called its own last write.
     """
     calls: dict[Hashable, list[int]] = {}
-    slowest: dict[Hashable, list[Operation]] = {}  # for each of these calls, the writer so far that returned last
+    slowest: dict[Hashable, list[Operation]] = {}  # For each of these calls, the latest-returning writer so far.
     for operation in register.operations:
         value = register.access[operation.index].writes
         calls.setdefault(value, []).append(operation.call)
         writers = slowest.setdefault(value, [])
         writers.append(max((*writers[-1:], operation), key=lambda each: inf if each.return_ is None else each.return_))
-    own: dict[int, Operation] = {}
+    last_write: dict[int, Operation] = {}
     missed: dict[Order, tuple[Step, ...]] = {}
     for read in (each for each in register.operations if each.outcome == "ok"):
-        access, write = register.access[read.index], own.get(read.process)
+        access, write = register.access[read.index], last_write.get(read.process)
         if write is not None and access.reads is not ANY and ANY in (register.left(write), register.found(read)):
             step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
             begun = bisect_left(calls.get(access.reads, ()), read.return_ or 0)
@@ -152,12 +153,12 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
             elif begun and (writer := slowest[access.reads][begun - 1]).precedes(write):
                 missed.setdefault("real-time", (step, Step("real-time", writer, write)))
         if access.writes is not ANY:
-            own[read.process] = read
+            last_write[read.process] = read
     return missed
 
 
 def _read_of_own_later_write(register: Versions) -> dict[Order, tuple[Step, ...]]:
-    """A write would have to be newer than itself. The graph has no cycles of one version."""
+    """Find a read of the same process's later write. The graph cannot show this cycle, which has only one version."""
     for version, reads in register.readers.items():
         write = register.writers[version]
         for read in reads:
@@ -171,16 +172,16 @@ def _nodes(cyclic: Iterable[Sequence[int]]) -> list[int]:
 
 
 def _cycle(graph: VersionGraph, cyclic: Sequence[Sequence[int]], mask: int) -> tuple[Step, ...]:
-    """A short cycle of several versions, as steps from version to version."""
+    """Return the steps of a short cycle through at least two versions."""
     starts = [(node, component) for component in cyclic for node in component if node < graph.versions]
     cycles = [_through(graph, start, frozenset(component), mask) for start, component in starts[:_STARTS]]
     return tuple(_steps(graph, min(cycles, key=len), mask))
 
 
 def _through(graph: VersionGraph, start: int, component: frozenset[int], mask: int) -> Sequence[int]:
-    """The shortest cycle from the version through another one in its component.
+    """Return the shortest cycle from `start` through another version in its component.
 
-    It is a path over pairs of a node and whether another version was met, written as one number.
+    A search state is `2 * node + flag`, where the flag records whether the path has visited another version.
     """
     edges, versions = graph.edges, graph.versions
 
@@ -221,20 +222,20 @@ class _Sessions(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)
-        found = [each for register in registers for each in find_broken(register, version_graph(register))]
+        violations = [each for register in registers for each in find_broken(register, version_graph(register))]
         traced = sum(len(readers) for register in registers for readers in register.readers.values())
         details = {
             "scope": "per key",
             "keys": len(registers),
             "traced_reads": traced,
             "untraceable_reads": sum(len(each.unwritten) + len(each.ambiguous) for each in registers),
-            "guarantees": {guarantee.title: status(guarantee, found) for guarantee in SINGLE},
-            "broken": [as_data(self.model, each) for each in _first_of_each_kind(found)],
+            "guarantees": {guarantee.title: status(guarantee, violations) for guarantee in SINGLE},
+            "broken": [as_data(self.model, each) for each in _first_of_each_kind(violations)],
         }
-        if found:
-            others = len({each.key for each in found}) - 1
+        if violations:
+            others = len({each.key for each in violations}) - 1
             more = f" (and something on {others} more keys)" if others else ""
-            return Verdict(self.name, Validity.INVALID, sentence(self.model, found[0]) + more, details=details)
+            return Verdict(self.name, Validity.INVALID, sentence(self.model, violations[0]) + more, details=details)
         rest = decide(self.model, registers, self._finding, budget)
         if not rest.holds:
             reason = rest.why if rest.evidence is None else rest.evidence.sentences[0]
@@ -246,19 +247,19 @@ class _Sessions(Struct, frozen=True):
 
     def _finding(self, registers: Sequence[Versions]) -> Finding:
         for register in registers:
-            for found in find_broken(register, version_graph(register)):
-                return as_violation(self.model, found, f"{self.name} broken")
+            for session_violation in find_broken(register, version_graph(register)):
+                return as_violation(self.model, session_violation, f"{self.name} broken")
         return Finding(Validity.VALID)
 
 
 def as_violation(model: Model, found: SessionViolation, anomaly: str) -> Finding:
-    """The finding, with the operations of the cycle as evidence."""
+    """Convert a violation to a finding whose counterexample is the cycle's operations."""
     operations = (operation for step in found.cycle for operation in (step.older, step.newer) if operation)
     return violation(anomaly, [sentence(model, found)], operations)
 
 
 def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
-    """`held` (nothing shows it broken), `broken`, `broken-in-real-time`, or `not-with:` and those that it excludes."""
+    """Return `held` (no violation found), `broken`, `broken-in-real-time`, or `not-with:` and the conflicting ones."""
     for order, name in (("any", "broken"), ("real-time", "broken-in-real-time")):
         if any(each.guarantees in (0, guarantee) and each.order == order for each in found):
             return name
@@ -269,13 +270,13 @@ def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
 
 
 def _says_more(one: SessionViolation, two: SessionViolation) -> bool:
-    """Whether fewer guarantees are broken in as many orders: the second then tells nothing of those left over."""
+    """Return whether `one` subsumes `two`: it has a proper subset of the guarantees, in at least the same orders."""
     fewer = one.guarantees & two.guarantees == one.guarantees != two.guarantees
     return fewer and one.order in ("any", two.order)
 
 
 def sentence(model: Model, found: SessionViolation) -> str:
-    """What is broken and how that shows, for people."""
+    """Describe the violated guarantees and their cycle."""
     titles = _titles(found.guarantees)
     if len(titles) > 1:
         what = f"{' and '.join(titles)} do not hold together"
@@ -298,15 +299,15 @@ def _titles(guarantees: Guarantee) -> list[str]:
     return [each.title for each in SINGLE if each & guarantees]
 
 
-def _first_of_each_kind(found: Iterable[SessionViolation]) -> list[SessionViolation]:
+def _first_of_each_kind(violations: Iterable[SessionViolation]) -> list[SessionViolation]:
     kinds: dict[tuple[Guarantee, Order], SessionViolation] = {}
-    for each in found:
+    for each in violations:
         kinds.setdefault((each.guarantees, each.order), each)
     return list(kinds.values())
 
 
 def as_data(model: Model, found: SessionViolation) -> dict[str, object]:
-    """A broken guarantee as `results.json` has it."""
+    """Return the violation in the format of `results.json`."""
     return {
         "guarantees": _titles(found.guarantees),
         "order": found.order,

@@ -1,21 +1,20 @@
-"""Computes a lower and an upper bound on how many writes old the reads were.
+"""Computes a lower and an upper bound on the staleness of reads.
 
-A read is fresh (0 writes old) if it found what the last write before it left. A history is k-atomic (Golab, Li & Shah,
-"Analyzing consistency properties for fun and profit", PODC 2011) if its operations have an order that respects real
-time and in which no read is more than k - 1 writes old; 1-atomic is linearizable. For k up to 2 this is decided
-exactly. Above that there are two bounds:
+In a total order of operations, a read's *age* is the number of writes between it and the write that it observed. A
+history is k-atomic (Golab, Li & Shah, "Analyzing consistency properties for fun and profit", PODC 2011) if some order
+respects real time and has no age above k - 1, so 1-atomic means linearizable. For k up to 2 the result is exact.
+Otherwise there are two bounds:
 
-* at least: so many whole writes lie between the write that was read and the call of the read;
-* at most: no read is older in an order of all operations that was found.
+- lower: the number of writes that lie entirely between the observed write and the call of the read;
+- upper: the greatest age in the best order that was found.
 
-It is a question about the order of the writes alone. A write had happened when the first operation that found its value
-returned, so its interval ends there at the latest. Once it does, an order of the writes that respects real time leaves
-places for all reads, none more than k - 1 writes old, exactly if it puts no write that had ended before a read of some
-value was called more than k - 1 places behind the write of that value. (That reads respect real time among themselves
-follows: a read that returned before another was called had its write end before that.)
+Only the write order matters. A write has taken effect when its first reader returns, so its interval is cut off there.
+A write order that respects real time then extends to a k-atomic order if and only if, for each read, no write that
+ended before its call is more than k - 1 positions after the write that it observed. Real-time order among reads
+follows: if one read returned before another was called, its write ended before that call too.
 
-A successful compare-and-set counts as a read and, by itself, a write. Reads that found what nobody had written by then
-are in no order; they are counted and, for the bounds, left out.
+A successful compare-and-set counts as a read and a separate write. Reads of values that had not been written yet fit no
+order. They are counted as *unexplained*, and excluded from the bounds.
 """
 
 from bisect import bisect_right, insort
@@ -38,12 +37,15 @@ from ..verdict import Validity, Verdict
 
 
 class Staleness(Struct, frozen=True):
-    """How stale the reads of one key were.
+    """The staleness of the reads of one key.
 
-    In every order that respects real time some read is `least` writes old or older; in one of them none is older than
-    `most`, which is None where a value was written more than once. `ages` counts reads by how many writes old they
-    certainly were. `stalest` is a read for which that is most, None if it is 0 for all; the value that it found had
-    been overwritten for at least `overdue` nanoseconds. `unexplained` reads were left out.
+    Attributes:
+        least: Every order that respects real time has a read of at least this age.
+        most: Some such order has no read above this age. None if a value was written more than once.
+        ages: The number of reads for each lower bound on a read's age.
+        stalest: A read with the greatest lower bound, or None if all of these are 0.
+        overdue: The minimum time since that read's value had been overwritten, in nanoseconds.
+        unexplained: The number of reads that were excluded.
     """
 
     key: Value
@@ -56,20 +58,20 @@ class Staleness(Struct, frozen=True):
 
 
 def staleness(model: Model, allowed: int = 0) -> Checker:
-    """The checker that no read is more than `allowed` writes old, for a register model; key by key.
+    """Return a checker that requires each read of a register to be at most `allowed` writes old.
 
-    `unknown` where the bounds do not tell, or no read could be judged. A read of what nobody had written is `invalid`.
+    The verdict is unknown if the bounds do not decide it or no read can be checked. An unexplained read is a violation.
     """
     return _Staleness(model, allowed)
 
 
 def measure(model: Model, history: History) -> tuple[Staleness, ...]:
-    """How stale the reads of each key were, in the order of first use. Raises UsageError if it is no register."""
+    """Measure each key's staleness, in order of first use. Raise UsageError unless the model is a register."""
     return tuple(measure_register(register) for register in versions(model, history))
 
 
 class _Dated(Struct, frozen=True):
-    """A write with the time (nanoseconds) at its end and the reads that found its value."""
+    """A write, its end time in nanoseconds, and the reads that observed it."""
 
     write: Write
     ended_at: int
@@ -77,7 +79,7 @@ class _Dated(Struct, frozen=True):
 
 
 def measure_register(register: Versions) -> Staleness:
-    """How stale the reads of one register were."""
+    """Measure the staleness of one register."""
     dated, unexplained = _writes(register)
     ages: Counter[int] = Counter()
     stalest: tuple[int, int, Operation | None] = (0, 0, None)
@@ -100,7 +102,7 @@ def measure_register(register: Versions) -> Staleness:
 
 
 def _bounds(writes: Sequence[Write], certain: int) -> tuple[int, int]:
-    """The least and the most writes that the stalest read can be old, knowing that one is `certain` writes old."""
+    """Return lower and upper bounds on the greatest age, given that some read is at least `certain` writes old."""
     most = age(writes, by_zone(writes))
     if most == certain or most == 0:
         return most, most
@@ -117,7 +119,7 @@ def _writers(register: Versions) -> Iterator[Operation]:
 
 
 def _writes(register: Versions) -> tuple[list[_Dated], int]:
-    """The writes that certainly happened, the initial value's first, and how many reads nothing explains."""
+    """Return the writes that certainly took effect, initial value first, and the number of unexplained reads."""
     unexplained = len(register.unwritten)
     dated = []
     if register.initial in register.writers:
@@ -145,20 +147,20 @@ def _seen(readers: Sequence[Operation]) -> int:
 
 
 def _certain_ages(dated: Sequence[_Dated]) -> Iterator[tuple[int, int, Operation]]:
-    """For each read how many whole writes lie between what it found and its call, and for how long one had."""
+    """Yield (minimum age, nanoseconds since its value was overwritten, read) for each read."""
     by_call = sorted(dated, key=lambda each: each.write.call)
     calls = [each.write.call for each in by_call]
     earliest = list(accumulate(reversed(by_call), _first_ended))[::-1]
-    """For each place in `by_call`, of the writes from there on the one that ended first."""
+    """`earliest[i]` is the write in `by_call[i:]` that ended first."""
     ended = sorted(dated, key=lambda each: each.write.end)
     reads = [(read.call, each.write.end, read) for each in dated for read in each.readers]
-    before: list[int] = []
-    place = 0
+    ended_calls: list[int] = []
+    ended_count = 0
     for call, end, read in sorted(reads, key=lambda each: each[0]):
-        while place < len(ended) and ended[place].write.end < call:
-            insort(before, ended[place].write.call)
-            place += 1
-        count = len(before) - bisect_right(before, end)
+        while ended_count < len(ended) and ended[ended_count].write.end < call:
+            insort(ended_calls, ended[ended_count].write.call)
+            ended_count += 1
+        count = len(ended_calls) - bisect_right(ended_calls, end)
         overdue = read.invoked - earliest[bisect_right(calls, end)].ended_at if count else 0
         yield count, overdue, read
 
@@ -179,22 +181,22 @@ class _Staleness(Struct, frozen=True):
         registers = versions(self.model, history)
         measured = [*map(measure_register, registers)]
         both = zip(measured, registers, strict=True)
-        judged = [each for each, register in both if each.ages or each.unexplained or register.ambiguous]
+        with_reads = [each for each, register in both if each.ages or each.unexplained or register.ambiguous]
         details = {"scope": "per key", "allowed": self.allowed} | as_data(measured)
-        if not any(each.ages or each.unexplained for each in judged):
+        if not any(each.ages or each.unexplained for each in with_reads):
             return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
-        return Verdict(self.name, self._validity(judged), sentence(judged), details=details)
+        return Verdict(self.name, self._validity(with_reads), sentence(with_reads), details=details)
 
-    def _validity(self, judged: Sequence[Staleness]) -> Validity:
-        if any(each.least > self.allowed or each.unexplained for each in judged):
+    def _validity(self, measured: Sequence[Staleness]) -> Validity:
+        if any(each.least > self.allowed or each.unexplained for each in measured):
             return Validity.INVALID
-        if all(each.most is not None and each.most <= self.allowed for each in judged):
+        if all(each.most is not None and each.most <= self.allowed for each in measured):
             return Validity.VALID
         return Validity.UNKNOWN
 
 
 def as_data(measured: Sequence[Staleness]) -> dict[str, object]:
-    """Staleness as `results.json` has it: of all keys together, and of each key that has stale reads."""
+    """Return the totals and the keys with stale reads, in the format of `results.json`."""
     ages: Counter[int] = Counter()
     for each in measured:
         ages.update(each.ages)
@@ -219,7 +221,7 @@ def as_data(measured: Sequence[Staleness]) -> dict[str, object]:
 
 
 def sentence(measured: Sequence[Staleness]) -> str:
-    """How stale the stalest read of all keys was, for people."""
+    """Describe the stalest reads across all keys."""
     unexplained = sum(each.unexplained for each in measured)
     reads = "1 read" if unexplained == 1 else f"{unexplained} reads"
     also = f"; {reads} returned a value that had not been written yet" if unexplained else ""

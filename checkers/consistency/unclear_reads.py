@@ -1,7 +1,7 @@
-"""Judges a guarantee where reads do not tell which write they found, as after a delete or a value written twice.
+"""Checks a guarantee when reads do not identify their writes, as after a delete or a repeated value.
 
-The guarantee holds if it holds with one read map, and is violated if it is violated with all. A further read only adds
-violations, so the reads get their sources one after the other, and a branch ends at its first violation.
+A *read map* assigns a source write to each read. The guarantee holds if it holds under some read map. Assigning another
+read can only add violations, so the search assigns one read at a time, and backtracks at the first violation.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -21,16 +21,16 @@ from ..orders.versions import Versions
 from ..verdict import Evidence, Validity
 
 WORK: Final = 100_000
-"""How many operations the search judges in all, over all read maps that it tries."""
+"""The search budget: the number of operations checked, summed over all read maps."""
 
 CASES: Final = 3
-"""For how many sources of a read the evidence says what is wrong."""
+"""The maximum number of a read's sources that a counterexample explains."""
 
 
 class Finding(Struct, frozen=True):
-    """What was found of a guarantee. `why` is the doubt if that is unknown, and may be a remark if it is valid.
+    """The result of checking a guarantee. `why` is the reason for the verdict, or a remark on it.
 
-    `lacks_premise`: nothing shows it broken, but the guarantees that it takes for granted are.
+    `lacks_premise` means that no violation was found, but a guarantee that the check assumes is violated.
     """
 
     validity: Validity
@@ -50,9 +50,9 @@ def decide(
     budget: Budget,
     is_implied: Callable[[], bool] = lambda: False,
 ) -> Finding:
-    """Whether the guarantee holds that `judge` judges by the reads whose source is known.
+    """Decide whether some read map satisfies `judge`, which checks the reads whose source is known.
 
-    `is_implied` tells whether a stronger guarantee holds. It is asked before the search.
+    `is_implied` returns whether a stronger guarantee holds, in which case the search is skipped.
     """
     search = _Search(model, ReadMaps(registers), judge, budget)
     certain, unclear = search.judged({})
@@ -62,22 +62,22 @@ def decide(
         if is_implied():
             return certain
         with suppress(_LimitReachedError):
-            if not (found := search.run(unclear)).lacks_premise:
-                return found
+            if not (finding := search.run(unclear)).lacks_premise:
+                return finding
     return Finding(
         Validity.UNKNOWN, f"{len(unclear):,} responses cannot be matched to a single write: write each value only once"
     )
 
 
 def violation(anomaly: str, sentences: Iterable[str], operations: Iterable[Operation]) -> Finding:
-    """The finding that these operations violate a guarantee. The last of them is marked."""
-    shown = tuple(sorted({*operations}, key=lambda each: each.index))
-    evidence = Evidence(shown[-1].key, shown, anomaly, shown[-1].index, sentences=tuple(sentences))
+    """Return an invalid finding with the operations as its counterexample, and the last of them as the culprit."""
+    ordered = tuple(sorted({*operations}, key=lambda each: each.index))
+    evidence = Evidence(ordered[-1].key, ordered, anomaly, ordered[-1].index, sentences=tuple(sentences))
     return Finding(Validity.INVALID, evidence=evidence)
 
 
 def named(model: Model, operation: Operation) -> str:
-    """The operation in words, with its process and its key."""
+    """Describe the operation with its process and key."""
     return f"{model.describe(operation)} by process {operation.process}{on_key(operation.key)}"
 
 
@@ -94,7 +94,7 @@ class _Search:
         self._tries = 2 + WORK // max(len(maps), 1)
 
     def judged(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
-        """The finding with these sources, and the reads that are still unclear."""
+        """Check a partial read map. Return the finding and the reads that still have no source."""
         registers, unclear = self._maps.applied(chosen)
         for read in unclear:
             if not any(True for _ in self._maps.sources(read)):
@@ -103,15 +103,15 @@ class _Search:
         return self._judge(registers), unclear
 
     def run(self, unclear: Sequence[Operation]) -> Finding:
-        """Try the likeliest read map, then each read by itself, which gives short evidence, and then all maps."""
+        """Try the likeliest read map, then each read alone (for a short counterexample), and then all read maps."""
         likeliest = {read.index: next(self._maps.sources(read)) for read in unclear}
-        found, left = self._tried(likeliest)
-        if found.holds and not left:
-            return found
+        finding, unassigned = self._tried(likeliest)
+        if finding.holds and not unassigned:
+            return finding
         for read in unclear:
-            found = self._with_any_source(read, {}, lambda chosen: self._tried(chosen)[0])
-            if not found.holds:
-                return found
+            finding = self._with_any_source(read, {}, lambda chosen: self._tried(chosen)[0])
+            if not finding.holds:
+                return finding
         return self._completed({})
 
     def _tried(self, chosen: ReadMap) -> tuple[Finding, list[Operation]]:
@@ -121,19 +121,19 @@ class _Search:
         return self.judged(chosen)
 
     def _completed(self, chosen: ReadMap) -> Finding:
-        """The best finding among the read maps that have these sources."""
-        found, unclear = self._tried(chosen)
-        return self._with_any_source(unclear[0], chosen, self._completed) if found.holds and unclear else found
+        """Return the best finding among the read maps that extend `chosen`."""
+        finding, unclear = self._tried(chosen)
+        return self._with_any_source(unclear[0], chosen, self._completed) if finding.holds and unclear else finding
 
-    def _with_any_source(self, read: Operation, chosen: ReadMap, judge: Callable[[ReadMap], Finding]) -> Finding:
+    def _with_any_source(self, read: Operation, chosen: ReadMap, check: Callable[[ReadMap], Finding]) -> Finding:
         failures: list[tuple[Operation | None, Finding]] = []
         for source in self._maps.sources(read):
-            found = judge({**chosen, read.index: source})
-            if found.holds:
-                return found
-            failures.append((source, found))
-        doubts = [found for _, found in failures if found.validity is Validity.UNKNOWN]
-        cases = [(source, found.evidence) for source, found in failures if found.evidence]
+            finding = check({**chosen, read.index: source})
+            if finding.holds:
+                return finding
+            failures.append((source, finding))
+        doubts = [finding for _, finding in failures if finding.validity is Validity.UNKNOWN]
+        cases = [(source, finding.evidence) for source, finding in failures if finding.evidence]
         if doubts or not cases:
             return doubts[0] if doubts else failures[0][1]
         return self._in_each_case(read, len(failures), cases[:CASES])
