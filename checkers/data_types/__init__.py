@@ -1,1 +1,1 @@
-"""Quick checkers for one type of data each, such as sets and counters. They find faults, and do not search."""
+"""Fast checkers for specific data types, such as sets and counters. They detect anomalies without a search."""

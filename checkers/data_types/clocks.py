@@ -15,10 +15,10 @@ from ..signatures import Shape, Signature, Signatures
 from ..verdict import Verdict
 
 ACCURACY = 1_000_000_000
-"""How far the clocks that are kept together may be from the time: none of them is right (nanoseconds)."""
+"""How far mutually synchronized clocks may be from true time, in nanoseconds. None of them is a reference clock."""
 
 DRIFT = 0.01
-"""How much faster or slower than time clocks may run."""
+"""The maximum relative error of a clock's rate."""
 
 TIME_IN_ROUND = Shape("[time, error, round] as numbers", tuple[float, float, float])
 TIME = Shape("[time, error] as numbers", tuple[float, float], tuple[float, float, float])
@@ -31,14 +31,16 @@ class _Bounds:
         return {"time": Signature(output=TIME)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        """`time` gives (time, error): the time was within `error` of that when it was read."""
-        read = _answered(history)
-        wrong = [
-            ValueAnomaly("off by more than its bound", shown, (operation,))
-            for operation, (shown, error, *_) in read
-            if _beyond(operation, shown, error)
+        """Check that each result (time, error) was within `error` of the true time."""
+        readings = _answered(history)
+        anomalies = [
+            ValueAnomaly("off by more than its bound", clock_time, (operation,))
+            for operation, (clock_time, error, *_) in readings
+            if _beyond(operation, clock_time, error)
         ]
-        return verdict(self.name, wrong, f"{len(read)} clock readings are within their bounds{_median(read)}")
+        return verdict(
+            self.name, anomalies, f"{len(readings)} clock readings are within their bounds{_median(readings)}"
+        )
 
 
 class _Together:
@@ -48,26 +50,26 @@ class _Together:
         return {"time": Signature(output=TIME_IN_ROUND)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        """`time` gives (time, error, round): the clock was within `error` of those that were set in the same round."""
-        read = _answered(history)
-        wrong = [
-            ValueAnomaly("far from the time", shown, (operation,))
-            for operation, (shown, error, *_) in read
-            if _beyond(operation, shown, error + ACCURACY)
+        """Check that each round's results (time, error, round) agree within their errors, and are near true time."""
+        readings = _answered(history)
+        anomalies = [
+            ValueAnomaly("far from the time", clock_time, (operation,))
+            for operation, (clock_time, error, *_) in readings
+            if _beyond(operation, clock_time, error + ACCURACY)
         ]
         rounds: dict[int, list[tuple[Operation, tuple[int, ...]]]] = {}
-        for operation, answer in read:
-            rounds.setdefault(answer[2], []).append((operation, answer))
+        for operation, reading in readings:
+            rounds.setdefault(reading[2], []).append((operation, reading))
         for members in rounds.values():
-            wrong += [
+            anomalies += [
                 ValueAnomaly("further apart than their bounds", one[1][0] - other[1][0], (one[0], other[0]))
                 for one, other in combinations(members, 2)
                 if _apart(one, other)
             ]
         return verdict(
             self.name,
-            wrong,
-            f"{len(read)} clock readings in {len(rounds)} rounds are within their bounds{_median(read)}",
+            anomalies,
+            f"{len(readings)} clock readings in {len(rounds)} rounds are within their bounds{_median(readings)}",
         )
 
 
@@ -79,14 +81,14 @@ def _answered(history: History) -> list[tuple[Operation, tuple[int, ...]]]:
     ]
 
 
-def _beyond(operation: Operation, shown: int, error: int) -> bool:
-    """Whether it was at no time of the operation what the clock showed, give or take the error."""
+def _beyond(operation: Operation, clock_time: int, error: int) -> bool:
+    """Return whether the reading is more than `error` outside the operation's interval."""
     assert operation.completed is not None
-    return shown + error < operation.invoked or shown - error > operation.completed
+    return clock_time + error < operation.invoked or clock_time - error > operation.completed
 
 
 def _apart(one: tuple[Operation, tuple[int, ...]], other: tuple[Operation, tuple[int, ...]]) -> bool:
-    """Whether the clocks showed a difference that no time between the two readings explains."""
+    """Return whether two readings differ by more than the elapsed time, their errors and drift can explain."""
     (a, (first, error, *_)), (b, (second, other_error, *_)) = one, other
     assert a.completed is not None
     assert b.completed is not None
@@ -95,13 +97,13 @@ def _apart(one: tuple[Operation, tuple[int, ...]], other: tuple[Operation, tuple
     return not least - slack <= first - second <= most + slack
 
 
-def _median(read: list[tuple[Operation, tuple[int, ...]]]) -> str:
-    errors = sorted(answer[1] for _, answer in read)
+def _median(readings: list[tuple[Operation, tuple[int, ...]]]) -> str:
+    errors = sorted(reading[1] for _, reading in readings)
     return f" (median bound: {errors[len(errors) // 2] / 1e6:.1f} ms)" if errors else ""
 
 
 clock_bounds: Checker = _Bounds()
-"""The checker of clocks that know by how much they may be wrong."""
+"""Checks clocks that report an error bound relative to true time."""
 
 clocks_together: Checker = _Together()
-"""The checker of clocks that are kept together."""
+"""Checks clocks that synchronize with each other."""

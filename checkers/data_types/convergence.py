@@ -32,41 +32,43 @@ class _Converged:
         for operation in history.operations:
             if operation.f == "read" and operation.input is not None:
                 last[operation.input, operation.key] = operation
-        unanswered = sorted({format_model_value(server) for (server, _), read in last.items() if read.outcome != "ok"})
+        silent_servers = sorted(
+            {format_model_value(server) for (server, _), read in last.items() if read.outcome != "ok"}
+        )
         finals = [read for read in last.values() if read.outcome == "ok"]
-        unknown = "" if finals and not unanswered else "the history has no final reads"
-        if unanswered:
-            unknown = f"{', '.join(unanswered)} did not respond to the final read"
-        good = "the final read includes every update" if len(finals) == 1 else f"all {len(finals)} final reads agree"
-        return verdict(self.name, self.wrong(history.operations, finals), good, unknown=unknown)
+        unknown = "" if finals and not silent_servers else "the history has no final reads"
+        if silent_servers:
+            unknown = f"{', '.join(silent_servers)} did not respond to the final read"
+        summary = "the final read includes every update" if len(finals) == 1 else f"all {len(finals)} final reads agree"
+        return verdict(self.name, self.wrong(history.operations, finals), summary, unknown=unknown)
 
 
 def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    wrong = sets.impossible(operations)
+    anomalies = sets.impossible(operations)
     added = [each for each in operations if each.f == "add" and each.outcome == "ok"]
     for read in finals:
-        found = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
-        wrong += [
+        elements = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
+        anomalies += [
             ValueAnomaly(f"missing at {format_model_value(read.input)}", each.input, (each, read))
             for each in added
-            if each.precedes(read) and canonical(each.input) not in found
+            if each.precedes(read) and canonical(each.input) not in elements
         ]
-    return wrong
+    return anomalies
 
 
 def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     last = {each.index for each in finals}
-    wrong = [
+    anomalies = [
         ValueAnomaly(f"{missed} at {format_model_value(read.input)}", read.output, (read,))
         for read, bounds in counters.bounded(operations)
         if read.index in last and (missed := bounds.missed(read.output))
     ]
-    wrong = wrong or [
+    anomalies = anomalies or [
         ValueAnomaly(f"no sum of the additions at {format_model_value(read.input)}", read.output, (read,))
         for read in finals
         if not counters.is_possible(read, operations)
     ]
-    return wrong or [
+    return anomalies or [
         ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
         for read, bounds in counters.bounded(operations, lagging=True)
         if (missed := bounds.missed(0 if read.output is None else read.output))
@@ -75,7 +77,7 @@ def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation])
 
 def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
-    wrong = [
+    anomalies = [
         ValueAnomaly("value nobody wrote", each.output, (each,))
         for each in operations
         if each.f == "read"
@@ -90,28 +92,28 @@ def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]
         if each.f in ("write", "delete") and each.outcome == "ok":
             reads = by_key.get(canonical(each.key), [])
             if not all(each.precedes(read) for read in reads):
-                by_key.pop(canonical(each.key))  # it was written while it was read: nothing has to agree
+                by_key.pop(canonical(each.key))  # A write did not precede the final reads, so they may differ.
     for reads in by_key.values():
         first = reads[0]
         other = next((each for each in reads if canonical(each.output) != canonical(first.output)), None)
         if other is not None:
-            wrong.append(
+            anomalies.append(
                 ValueAnomaly(
                     f"{format_model_value(first.input)} and {format_model_value(other.input)} differ",
                     first.key,
                     (first, other),
                 )
             )
-    return wrong
+    return anomalies
 
 
 converged_register: Checker = _Converged(
     "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_wrong
 )
-"""The checker of registers that all servers have: `write` and `read`, the last read of each server and key counts."""
+"""Checks that all servers return the same value in their final read of each register."""
 
 converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_wrong)
-"""The checker of sets that grow everywhere: `add` and `read` as in sets.py."""
+"""Checks the convergence of a replicated grow-only set, with the operations of sets.py."""
 
 converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_wrong)
-"""The checker of counters that are counted everywhere: `add` and `read` as in counters.py."""
+"""Checks the convergence of a replicated counter, with the operations of counters.py."""

@@ -1,9 +1,11 @@
-"""Locks: `acquire` and `release`, by processes. An acquire may answer a fencing token, a whole number.
+"""Checks mutual exclusion and fencing tokens of locks, without a search. The model `mutex` is exact.
 
-Two things are looked at, in linear time. *Mutual exclusion*: a process certainly holds the lock from when its acquire
-returned to when its release was called, and no two may at once. *Fencing*: an acquire that was called after another one
-had returned has a greater token. (Kleppmann, "How to do distributed locking", 2016.) The model `mutex` is exact.
-Every object (key) is a lock of its own.
+The operations are `acquire`, which may return an integer fencing token, and `release`. Each key is a separate lock.
+
+- Mutual exclusion: a process certainly holds the lock from the return of its acquire to the call of its release. These
+  intervals must not overlap between processes.
+- Fencing: an acquire that is called after another has returned must get a greater token (Kleppmann, "How to do
+  distributed locking", 2016).
 """
 
 from bisect import bisect_left
@@ -24,7 +26,7 @@ from ..verdict import Verdict
 
 
 def lock(*, leases: bool = False) -> Checker:
-    """The checker of locks. With `leases` a holder may lose the lock unawares: then only the tokens are looked at."""
+    """Return a lock checker. With `leases`, a holder may lose the lock unknowingly, so only tokens are checked."""
     return _Lock(leases)
 
 
@@ -43,20 +45,20 @@ class _Lock:
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
                 by_key.setdefault(operation.key, []).append(operation)
-        wrong: list[ValueAnomaly] = []
+        anomalies: list[ValueAnomaly] = []
         for key, operations in by_key.items():
-            wrong += unfenced(key, operations)
-            wrong += [] if self.leases else held_by_two(key, operations)
+            anomalies += unfenced(key, operations)
+            anomalies += [] if self.leases else held_by_two(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
             unknown = "no acquire returned a fencing token, and leases cannot be checked without one"
         how = "with increasing tokens" if self.leases else "by one process at a time"
-        return verdict(self.name, wrong, f"the lock was acquired {acquired} times, {how}", unknown=unknown)
+        return verdict(self.name, anomalies, f"the lock was acquired {acquired} times, {how}", unknown=unknown)
 
 
 def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Pairs of acquires whose processes both certainly held the lock at some moment."""
+    """Find pairs of acquires whose processes certainly held the lock at the same time."""
     releases = {process: _Releases(own) for process, own in _by_process(operations).items()}
     holds = [
         (operation.return_, releases[operation.process].after(operation), operation)
@@ -64,17 +66,17 @@ def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomal
         if operation.f == "acquire" and operation.outcome == "ok" and operation.return_ is not None
     ]
     holds.sort(key=lambda hold: hold[0])
-    wrong = []
+    anomalies = []
     longest: dict[int, tuple[float, Operation]] = {}
     for begin, end, operation in holds:
         for process, (until, other) in list(longest.items()):
             if until <= begin:
                 del longest[process]
             elif process != operation.process and begin < end:
-                wrong.append(ValueAnomaly("held by two", key, (other, operation)))
+                anomalies.append(ValueAnomaly("held by two", key, (other, operation)))
         if operation.process not in longest or end > longest[operation.process][0]:
             longest[operation.process] = end, operation
-    return wrong
+    return anomalies
 
 
 class _Releases:
@@ -91,43 +93,43 @@ class _Releases:
         self._calls = [*accumulate((call for _, call in reversed(ends)), min)][::-1]
 
     def after(self, acquired: Operation) -> float:
-        """From which position on the process may have released again what it acquired."""
-        place = bisect_left(self._returns, acquired.call)
-        return self._calls[place] if place < len(self._calls) else inf
+        """Return the earliest call position of a release that may have followed the acquire, or infinity."""
+        index = bisect_left(self._returns, acquired.call)
+        return self._calls[index] if index < len(self._calls) else inf
 
 
 def _by_process(operations: Sequence[Operation]) -> dict[int, list[Operation]]:
-    found: dict[int, list[Operation]] = {}
+    by_process: dict[int, list[Operation]] = {}
     for operation in operations:
-        found.setdefault(operation.process, []).append(operation)
-    return found
+        by_process.setdefault(operation.process, []).append(operation)
+    return by_process
 
 
 def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Acquires whose token is not greater than that of one which had returned before they were called."""
+    """Find acquires whose token is a duplicate, or is not greater than the token of a preceding acquire."""
     granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and token(each) is not None]
     by_return = sorted(granted, key=lambda each: each.return_ or 0)
-    wrong: list[ValueAnomaly] = []
+    anomalies: list[ValueAnomaly] = []
     greatest: Operation | None = None
-    place = 0
+    returned_count = 0
     for operation in sorted(granted, key=lambda each: each.call):
-        while place < len(by_return) and by_return[place].precedes(operation):
-            if greatest is None or _order(by_return[place]) > _order(greatest):
-                greatest = by_return[place]
-            place += 1
+        while returned_count < len(by_return) and by_return[returned_count].precedes(operation):
+            if greatest is None or _order(by_return[returned_count]) > _order(greatest):
+                greatest = by_return[returned_count]
+            returned_count += 1
         if greatest is not None and _order(operation) <= _order(greatest):
-            wrong.append(ValueAnomaly("token not greater than before", key, (greatest, operation)))
+            anomalies.append(ValueAnomaly("token not greater than before", key, (greatest, operation)))
     seen: dict[int, Operation] = {}
-    told = {each.operations[1].index for each in wrong}
+    reported = {each.operations[1].index for each in anomalies}
     for operation in by_return:
-        given = _order(operation)
-        if given in seen and operation.index not in told:
-            wrong.append(ValueAnomaly("token given out twice", key, (seen[given], operation)))
-        seen.setdefault(given, operation)
-    return wrong
+        fence = _order(operation)
+        if fence in seen and operation.index not in reported:
+            anomalies.append(ValueAnomaly("token given out twice", key, (seen[fence], operation)))
+        seen.setdefault(fence, operation)
+    return anomalies
 
 
 def _order(operation: Operation) -> int:
-    given = token(operation)
-    assert given is not None
-    return given
+    fence = token(operation)
+    assert fence is not None
+    return fence

@@ -1,8 +1,7 @@
-"""Queues of any order: `enqueue` (input: the element), `dequeue` (output: an element, None for empty), `drain` (output:
-all that was taken).
+"""Checks that every enqueued element is dequeued, in any order, like Jepsen's `total-queue`.
 
-Like Jepsen's `total-queue`, this checks that every enqueued element is dequeued. It ignores the order, which the model
-`queue` checks. Each key is a separate queue.
+`enqueue` takes an element, `dequeue` returns one (None if the queue is empty), and `drain` returns all that it removed.
+Each key is a separate queue. The model `queue` also checks the order.
 """
 
 from collections import Counter
@@ -20,7 +19,7 @@ from ..verdict import Verdict
 
 
 def total_queue(*, at_most_once: bool = True) -> Checker:
-    """The checker of queues. Without `at_most_once` an element may be dequeued more often than it was enqueued."""
+    """Return a queue checker. If `at_most_once` is false, an element may be dequeued more often than enqueued."""
     return _TotalQueue(at_most_once)
 
 
@@ -37,22 +36,22 @@ class _TotalQueue:
         for operation in history.operations:
             if operation.f in ("enqueue", "dequeue", "drain"):
                 by_key.setdefault(operation.key, []).append(operation)
-        wrong: list[ValueAnomaly] = []
+        anomalies: list[ValueAnomaly] = []
         counts: Counter[str] = Counter()
         undrained = 0
         for operations in by_key.values():
-            wrong += self._wrong(operations, counts)
+            anomalies += self._wrong(operations, counts)
             undrained += not drained(operations)
-        wrong = no_lists(history.operations, "drain") or wrong
-        fine = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
+        anomalies = no_lists(history.operations, "drain") or anomalies
+        summary = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
         if counts["duplicated"]:
-            fine += f", {counts['duplicated']} more often than they were enqueued"
+            summary += f", {counts['duplicated']} more often than they were enqueued"
         if undrained:
-            fine += f"; {undrained} of {len(by_key)} queues were not drained, so lost elements cannot be detected"
+            summary += f"; {undrained} of {len(by_key)} queues were not drained, so lost elements cannot be detected"
         elif counts["dequeued"] < counts["acknowledged"]:
-            fine += "; the others may have gone to clients that got no response"
+            summary += "; the others may have gone to clients that got no response"
         unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
-        return verdict(self.name, wrong, fine, unknown=unknown, details=dict(counts))
+        return verdict(self.name, anomalies, summary, unknown=unknown, details=dict(counts))
 
     def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
         enqueued: dict[object, list[Operation]] = {}
@@ -60,52 +59,52 @@ class _TotalQueue:
             if operation.f == "enqueue":
                 enqueued.setdefault(canonical(operation.input), []).append(operation)
         taken = [(canonical(value), value, operation) for operation in operations for value in _taken(operation)]
-        out = Counter(element for element, _, _ in taken)
-        wrong: list[ValueAnomaly] = []
+        dequeue_counts = Counter(element for element, _, _ in taken)
+        anomalies: list[ValueAnomaly] = []
         for element, value, operation in taken:
-            tried = [each for each in enqueued.get(element, ()) if not operation.precedes(each)]
-            if not tried:
-                wrong.append(ValueAnomaly("never enqueued", value, (operation,)))
-            elif all(each.outcome == "fail" for each in tried):
-                wrong.append(ValueAnomaly("refused, yet dequeued", value, (tried[0], operation)))
-        for element, tried in enqueued.items():
-            possible = sum(each.outcome != "fail" for each in tried)
-            acknowledged = sum(each.outcome == "ok" for each in tried)
+            enqueues = [each for each in enqueued.get(element, ()) if not operation.precedes(each)]
+            if not enqueues:
+                anomalies.append(ValueAnomaly("never enqueued", value, (operation,)))
+            elif all(each.outcome == "fail" for each in enqueues):
+                anomalies.append(ValueAnomaly("refused, yet dequeued", value, (enqueues[0], operation)))
+        for element, enqueues in enqueued.items():
+            possible = sum(each.outcome != "fail" for each in enqueues)
+            acknowledged = sum(each.outcome == "ok" for each in enqueues)
             counts["acknowledged"] += acknowledged
-            counts["dequeued"] += min(out[element], acknowledged)
-            counts["recovered"] += max(0, min(out[element], possible) - acknowledged)
-            if possible and out[element] > possible:
-                counts["duplicated"] += out[element] - possible
+            counts["dequeued"] += min(dequeue_counts[element], acknowledged)
+            counts["recovered"] += max(0, min(dequeue_counts[element], possible) - acknowledged)
+            if possible and dequeue_counts[element] > possible:
+                counts["duplicated"] += dequeue_counts[element] - possible
                 if self.at_most_once:
                     takers = tuple(operation for other, _, operation in taken if other == element)
-                    wrong.append(ValueAnomaly("dequeued too often", tried[0].input, takers))
-        return wrong + lost(operations, enqueued, out)
+                    anomalies.append(ValueAnomaly("dequeued too often", enqueues[0].input, takers))
+        return anomalies + lost(operations, enqueued, dequeue_counts)
 
 
 def lost(
     operations: Sequence[Operation], enqueued: dict[object, list[Operation]], out: Counter[object]
 ) -> list[ValueAnomaly]:
-    """Acknowledged elements that never came out of a queue that was emptied at the end.
+    """Find acknowledged elements that were never dequeued, provided that the queue was emptied at the end.
 
-    A dequeue of unknown outcome may have taken one of them: only if there are more of them than such dequeues (a drain
-    may have taken any number) they are certainly lost.
+    A dequeue with an unknown outcome may have taken one element, and such a drain any number. A loss is reported only
+    if these cannot account for all missing elements.
     """
     if not drained(operations):
         return []
     missing = [
         operation
-        for element, tried in enqueued.items()
-        for operation in [each for each in tried if each.outcome == "ok"][out[element] :]
+        for element, enqueues in enqueued.items()
+        for operation in [each for each in enqueues if each.outcome == "ok"][out[element] :]
     ]
-    crashed = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
-    if any(each.f == "drain" for each in crashed) or len(missing) <= len(crashed):
+    indeterminate = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
+    if any(each.f == "drain" for each in indeterminate) or len(missing) <= len(indeterminate):
         return []
-    name = f"lost (unanswered dequeues may have taken up to {len(crashed)} of them)" if crashed else "lost"
+    name = f"lost (unanswered dequeues may have taken up to {len(indeterminate)} of them)" if indeterminate else "lost"
     return [ValueAnomaly(name, operation.input, (operation,)) for operation in missing]
 
 
 def drained(operations: Sequence[Operation]) -> bool:
-    """Whether somebody found the queue empty, or drained it, after the last enqueue that may have taken effect."""
+    """Return whether the queue was drained or found empty after the last acknowledged enqueue."""
     ends = [each.return_ for each in operations if each.f == "enqueue" and each.outcome == "ok"]
     last = max((end for end in ends if end is not None), default=-1)
     return any(leaves_empty(each) and each.call > last for each in operations)

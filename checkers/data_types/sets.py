@@ -1,13 +1,11 @@
-"""Sets: elements that are added once and never removed, `add` (input: the element) and `read` (output: all of them).
+"""Checks grow-only sets, like Jepsen's `set` and `set-full`.
 
-The checks are those of Jepsen's `set` and `set-full`. An element is *known* once its add was acknowledged, or a read
-has returned it. Each element is reported as
+`add` takes an element, and `read` returns all elements. Each key is a separate set. An element is *known* once its add
+is acknowledged or a read returns it. The reads invoked after that classify it:
 
-* stable: the last reads that could know it found it; `stale` if one before them, that could know it too, did not;
-* lost: known, and the last reads that could know it did not find it;
-* never read: no read was invoked once it was known.
-
-Every object (key) is a set of its own.
+- stable: the last reads contain it. It is also *stale* if an earlier one does not.
+- lost: the last reads do not contain it.
+- never read: there is no such read, and no other read contains it.
 """
 
 from collections.abc import Iterable, Sequence
@@ -27,21 +25,24 @@ SIGNATURES: Final = {"add": Signature(), "read": Signature(output=LIST_OR_NIL)}
 
 
 def set_full(*, linearizable: bool = False) -> Checker:
-    """The checker of sets. With `linearizable` a stale element is wrong, too; without, it is only reported."""
+    """Return a set checker. A stale element is a violation if `linearizable` is true, and otherwise only counted."""
     return _SetFull(linearizable)
 
 
 QUANTILES: Final = (0.5, 0.95, 0.99, 1.0)
-"""The quantiles that are told of how long elements took, once acknowledged, until all reads found them."""
+"""The reported quantiles of `Element.latency` among stable elements."""
 
 
 @dataclass(frozen=True)
 class Element:
-    """What became of an element.
+    """The classification of one element.
 
-    `state` is "stable", "lost", "never read" or "unknown" (never known). `stale` holds the reads that could know it,
-    did not find it, and were followed by one that did; `latency` the time from when it was known to the last of them
-    (nanoseconds). `recovered` says that nobody had answered its add with ok, and it was found.
+    Attributes:
+        state: "stable", "lost", "never read" or "unknown" (never known).
+        shown_by: For a lost element, the operation that made it known and the last read that missed it.
+        stale: For a stable element, the reads that missed it although it was known.
+        latency: The time from becoming known to the last stale read, in nanoseconds.
+        recovered: Whether it was read although the outcome of its add is unknown.
     """
 
     value: Value
@@ -66,11 +67,11 @@ class _SetFull:
             if operation.f in ("add", "read"):
                 by_key.setdefault(operation.key, []).append(operation)
         elements = [each for operations in by_key.values() for each in follow(operations)]
-        wrong = [finding for operations in by_key.values() for finding in impossible(operations)]
-        wrong += [ValueAnomaly("lost", each.value, each.shown_by) for each in elements if each.state == "lost"]
+        anomalies = [finding for operations in by_key.values() for finding in impossible(operations)]
+        anomalies += [ValueAnomaly("lost", each.value, each.shown_by) for each in elements if each.state == "lost"]
         if self.linearizable:
-            wrong += [ValueAnomaly("stale", each.value, each.stale[:1]) for each in elements if each.stale]
-        wrong = no_lists(history.operations, "read") or wrong
+            anomalies += [ValueAnomaly("stale", each.value, each.stale[:1]) for each in elements if each.stale]
+        anomalies = no_lists(history.operations, "read") or anomalies
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         counts = {
             state: sum(each.state == state for each in elements)
@@ -89,7 +90,7 @@ class _SetFull:
             unknown = "no read succeeded, so the set was not checked"
         return verdict(
             self.name,
-            wrong,
+            anomalies,
             f"none of {counts['stable'] + counts['never read']} known elements is lost ({counts['stale']} were stale)",
             unknown=unknown,
             details=details,
@@ -101,42 +102,42 @@ def _quantile(ordered: Sequence[int], share: float) -> int:
 
 
 def impossible(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """What no set can do: find what nobody added or what was refused, or find an element twice."""
+    """Find elements that were never added, whose adds all failed, or that occur twice in one read."""
     adds: dict[object, list[Operation]] = {}
     for operation in operations:
         if operation.f == "add":
             adds.setdefault(canonical(operation.input), []).append(operation)
-    wrong: dict[tuple[str, object], ValueAnomaly] = {}
+    anomalies: dict[tuple[str, object], ValueAnomaly] = {}
     for read in _reads(operations):
         seen = set()
         for value in _elements(read):
             element = canonical(value)
             if element in seen:
-                wrong.setdefault(("duplicated", element), ValueAnomaly("duplicated", value, (read,)))
+                anomalies.setdefault(("duplicated", element), ValueAnomaly("duplicated", value, (read,)))
             seen.add(element)
             added = [each for each in adds.get(element, ()) if not read.precedes(each)]
             if not added:
-                wrong.setdefault(("never added", element), ValueAnomaly("never added", value, (read,)))
+                anomalies.setdefault(("never added", element), ValueAnomaly("never added", value, (read,)))
             elif all(each.outcome == "fail" for each in added):
                 finding = ValueAnomaly("refused, yet visible", value, (added[0], read))
-                wrong.setdefault(("refused", element), finding)
-    return list(wrong.values())
+                anomalies.setdefault(("refused", element), finding)
+    return list(anomalies.values())
 
 
 def follow(operations: Sequence[Operation]) -> Iterable[Element]:
-    """What became of each element that an `add` names, in the order of the first adds."""
+    """Classify each added element, in order of first add."""
     reads = sorted(_reads(operations), key=lambda read: read.call)
-    found = [{canonical(value) for value in _elements(read)} for read in reads]
+    contents = [{canonical(value) for value in _elements(read)} for read in reads]
     adds: dict[object, list[Operation]] = {}
     for operation in operations:
         if operation.f == "add":
             adds.setdefault(canonical(operation.input), []).append(operation)
     present: dict[object, list[Operation]] = {}
-    for read, elements in zip(reads, found, strict=True):
+    for read, elements in zip(reads, contents, strict=True):
         for element in elements:
             present.setdefault(element, []).append(read)
     for element, added in adds.items():
-        yield _followed(element, added, present.get(element, []), reads, found)
+        yield _followed(element, added, present.get(element, []), reads, contents)
 
 
 def _followed(
@@ -144,23 +145,23 @@ def _followed(
     added: Sequence[Operation],
     present: Sequence[Operation],
     reads: Sequence[Operation],
-    found: Sequence[set[object]],
+    contents: Sequence[set[object]],
 ) -> Element:
     value = added[0].input
-    answered = [each for each in added if each.outcome == "ok"]
-    witnesses = [each for each in (*answered, *present) if each.return_ is not None]
+    acknowledged = [each for each in added if each.outcome == "ok"]
+    witnesses = [each for each in (*acknowledged, *present) if each.return_ is not None]
     if not witnesses:
         return Element(value, "unknown")
     known = min(witnesses, key=lambda each: each.return_ or 0)
-    recovered = not answered and any(each.outcome == "info" for each in added)
-    later = [place for place, read in enumerate(reads) if known.precedes(read)]
-    absent = [reads[place] for place in later if element not in found[place]]
+    recovered = not acknowledged and any(each.outcome == "info" for each in added)
+    later = [index for index, read in enumerate(reads) if known.precedes(read)]
+    absent = [reads[index] for index in later if element not in contents[index]]
     if not later:
         return Element(value, "never read" if not present else "stable", recovered=recovered)
     if not absent:
         return Element(value, "stable", recovered=recovered)
     last = absent[-1]
-    # A read that was invoked before the last one that did not find it returned may have come before it.
+    # The element is not lost if a read that contains it may have followed the last read that missed it.
     if any(last.precedes(read) or read.return_ is None or read.return_ > last.call for read in present):
         latency = (last.completed or last.invoked) - (known.completed or known.invoked)
         return Element(value, "stable", stale=tuple(absent), latency=max(0, latency), recovered=recovered)

@@ -1,4 +1,4 @@
-"""Unique ids: every `generate` (output: an id) answers one that no other answered, whatever the key."""
+"""Checks that no two `generate` operations return the same id, regardless of their keys."""
 
 from dataclasses import dataclass
 
@@ -20,17 +20,17 @@ class _UniqueIds:
         return {"generate": Signature(output=SOMETHING)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        answered: dict[object, list[Operation]] = {}
+        by_id: dict[object, list[Operation]] = {}
         for operation in history.operations:
             if operation.f == "generate" and operation.outcome == "ok":
-                answered.setdefault(canonical(operation.output), []).append(operation)
-        twice = [each for each in answered.values() if len(each) > 1]
-        wrong = [ValueAnomaly("given out twice", each[0].output, tuple(each)) for each in twice]
-        total = sum(map(len, answered.values()))
+                by_id.setdefault(canonical(operation.output), []).append(operation)
+        duplicates = [each for each in by_id.values() if len(each) > 1]
+        anomalies = [ValueAnomaly("given out twice", each[0].output, tuple(each)) for each in duplicates]
+        total = sum(map(len, by_id.values()))
         unknown = "" if total else "no id was generated"
-        details = {"generated": total, "distinct": len(answered)}
-        return verdict(self.name, wrong, f"all {total} ids are unique", unknown=unknown, details=details)
+        details = {"generated": total, "distinct": len(by_id)}
+        return verdict(self.name, anomalies, f"all {total} ids are unique", unknown=unknown, details=details)
 
 
 unique_ids: Checker = _UniqueIds()
-"""The checker of unique ids."""
+"""Checks that generated ids are unique."""
