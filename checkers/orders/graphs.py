@@ -57,7 +57,7 @@ def _split_off(path: list[int], node: int) -> list[int]:
 
 
 def shortest_path(start: int, end: int, successors: Callable[[int], Iterable[int]]) -> Sequence[int] | None:
-    """Nodes from `start` to `end`, both included, over as few edges as possible and at least one; None if none is."""
+    """Return a shortest path of at least one edge from `start` to `end`, including both, or None if there is none."""
     before: dict[int, int] = {}
     work = deque((start,))
     while work:
@@ -77,8 +77,8 @@ def shortest_cycle(after: Sequence[Sequence[int]], most_steps: int) -> list[int]
 
     After `most_steps` edges the search stops with the shortest cycle so far.
     """
-    found = components(range(len(after)), after.__getitem__)
-    component = {node: number for number, nodes in enumerate(found) for node in nodes}
+    cyclic_components = components(range(len(after)), after.__getitem__)
+    component = {node: number for number, nodes in enumerate(cyclic_components) for node in nodes}
     best: list[int] = []
     steps = 0
 
@@ -107,23 +107,20 @@ def shortest_cycle(after: Sequence[Sequence[int]], most_steps: int) -> list[int]
 
 
 def topological_order(after: Sequence[Sequence[int]], ranks: Sequence[float]) -> list[int]:
-    """The nodes in the order of the edges, and by rank where the edges leave a choice (Kahn 1962).
-
-    Nodes on a cycle or behind one are left out.
-    """
-    missing = [0] * len(after)
+    """Sort the nodes topologically, preferring lower ranks (Kahn 1962). Omit nodes on or after a cycle."""
+    in_degree = [0] * len(after)
     for targets in after:
         for target in targets:
-            missing[target] += 1
-    ready = [(ranks[node], node) for node, count in enumerate(missing) if not count]
+            in_degree[target] += 1
+    ready = [(ranks[node], node) for node, count in enumerate(in_degree) if not count]
     heapify(ready)
     order = []
     while ready:
         _, node = heappop(ready)
         order.append(node)
         for target in after[node]:
-            missing[target] -= 1
-            if not missing[target]:
+            in_degree[target] -= 1
+            if not in_degree[target]:
                 heappush(ready, (ranks[target], target))
     return order
 

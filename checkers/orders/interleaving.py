@@ -1,11 +1,11 @@
-"""A bounded search for a sequential order: one that keeps the order of each process, and that the models allow.
+"""A bounded depth-first search for an order of operations that respects process order and the model.
 
-A configuration is how far each process got, and the states of all objects. Where a read is possible it comes at once:
-it changes nothing, so whatever follows is possible after it as well. Of operations on registers (models with `access`)
+A *configuration* is the progress of each process and the state of each object. A legal read is applied immediately,
+because it changes nothing and so cannot exclude any continuation. Registers (models with `access`) have two more rules:
 
-* none replaces a value that is still needed and that nobody is going to write again;
-* a write of what nobody will find comes at once if nobody will find what it replaces: in any order that goes on from
-  here it can be moved to the front.
+- Never overwrite a value that is still needed and will not be written again.
+- Apply a write immediately if neither the old nor the new value will be read. It can be moved to the front of any legal
+  continuation.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
@@ -21,14 +21,14 @@ from ..models.model import ANY, Access, Model
 from ..models.values import canonical
 
 HELD: Final = 20_000_000
-"""How many numbers the configurations held may have altogether."""
+"""The memory limit: the total number of integers in all stored configurations."""
 
 STATES: Final = 1_000_000
-"""How many states the objects may have altogether."""
+"""The maximum number of distinct model states."""
 
 
 class Found(Struct, frozen=True):
-    """`order`, of operation indexes, if there is one; `reason`, if that is not known."""
+    """An `order` of operation indexes, or the `reason` why the search gave up. With neither, no order exists."""
 
     order: tuple[int, ...] | None = None
     reason: str = ""
@@ -41,10 +41,9 @@ def interleave(
     deadline: float | None = None,
     configurations: int | None = None,
 ) -> Found:
-    """Look for a sequential order of operations on any objects. Refused ones have none, unknown ones may.
+    """Search for a sequential order. Failed operations are excluded, and indeterminate ones are optional.
 
-    `links` holds pairs of operation indexes, the first of which is known to come first. `deadline` is a time of
-    `monotonic`.
+    `links` are known precedences, as pairs of operation indexes. `deadline` is a `monotonic` time.
     """
     search = _Search(model, [each for each in operations if each.outcome != "fail"], links)
     limit = HELD // (len(search.start) + 1)
@@ -57,13 +56,13 @@ def interleave(
 
 
 _Order: TypeAlias = "tuple[int, _Order] | None"
-"""Operation numbers, the last one first."""
+"""A linked list of operation numbers, last one first."""
 
 
 class _Search:
-    """Operations have numbers, by process and then in the order of their calls.
+    """The search state. Operations are numbered by process, and then in call order.
 
-    A configuration holds for each process the number of its next operation, then for each object that of its state.
+    A configuration is a tuple of each process's next operation number, followed by each object's state number.
     """
 
     def __init__(self, model: Model, operations: Sequence[Operation], links: Iterable[tuple[int, int]]) -> None:
@@ -72,7 +71,7 @@ class _Search:
             processes.setdefault(operation.process, []).append(operation)
         self.operations = [operation for session in processes.values() for operation in session]
         self.processes = len(processes)
-        self.process = [place for place, session in enumerate(processes.values()) for _ in session]
+        self.process = [process for process, session in enumerate(processes.values()) for _ in session]
         first = 0
         starts: list[int] = []
         self.ends: list[int] = []
@@ -120,7 +119,7 @@ class _Search:
         return Found()
 
     def settled(self, configuration: tuple[int, ...], order: _Order) -> tuple[tuple[int, ...], _Order]:
-        """The configuration after all operations that need no choice."""
+        """Apply all operations that require no branching, and return the new configuration and order."""
         now = list(configuration)
         waiting = list(range(self.processes))
         while waiting:
@@ -139,7 +138,7 @@ class _Search:
         return self.enabled(now, number) and self.step(now, number) != NOWHERE
 
     def choices(self, now: Sequence[int], order: _Order) -> Iterator[tuple[tuple[int, ...], _Order]]:
-        """Yields the states that may come next, the earliest call first. It takes a step only when asked for one."""
+        """Lazily yield the successor configurations with their orders, earliest call first."""
         heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
         for number in sorted(heads, key=self.turn.__getitem__):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
@@ -166,48 +165,48 @@ class _Search:
         return tuple(now)
 
     def indexes(self, order: _Order) -> tuple[int, ...]:
-        found = []
+        reversed_indexes = []
         while order is not None:
             number, order = order
-            found.append(self.operations[number].index)
-        return tuple(found[::-1])
+            reversed_indexes.append(self.operations[number].index)
+        return tuple(reversed_indexes[::-1])
 
 
 _Value: TypeAlias = "tuple[int, Hashable]"
-"""A value of an object."""
+"""(object number, value)."""
 
 
 class _Needs:
-    """Which processes still read or write a value of a register: for each the last of its operations that does."""
+    """Maps each register value to the last operation of each process that reads or writes it."""
 
     def __init__(self, search: _Search, access: Callable[[Operation], Access]) -> None:
         self.search = search
         self.needed: dict[_Value, dict[int, int]] = {}
-        """By operations `ok`."""
+        """Reads by successful operations."""
         self.found: dict[_Value, dict[int, int]] = {}
-        """By operations of any outcome."""
+        """Reads by operations with any outcome."""
         self.written: dict[_Value, dict[int, int]] = {}
         self.writes: list[Hashable] = []
         self.swaps: list[bool] = []
         self.differs: set[int] = set()
-        """Objects of which somebody found that they did not hold a value."""
+        """The objects that some operation requires to differ from a value."""
         assert search.table.model.access is not None
         for number, operation in enumerate(search.operations):
-            done = access(operation)
-            place, process = search.object[number], search.process[number]
-            if done.reads is not ANY:
-                self.found.setdefault((place, done.reads), {})[process] = number
+            effect = access(operation)
+            object_id, process = search.object[number], search.process[number]
+            if effect.reads is not ANY:
+                self.found.setdefault((object_id, effect.reads), {})[process] = number
                 if operation.outcome == "ok":
-                    self.needed.setdefault((place, done.reads), {})[process] = number
-            if done.writes is not ANY:
-                self.written.setdefault((place, done.writes), {})[process] = number
-            if done.differs is not ANY:
-                self.differs.add(place)
-            self.writes.append(done.writes)
-            self.swaps.append(done.reads is not ANY)
+                    self.needed.setdefault((object_id, effect.reads), {})[process] = number
+            if effect.writes is not ANY:
+                self.written.setdefault((object_id, effect.writes), {})[process] = number
+            if effect.differs is not ANY:
+                self.differs.add(object_id)
+            self.writes.append(effect.writes)
+            self.swaps.append(effect.reads is not ANY)
 
     def takes_away(self, now: Sequence[int], number: int) -> bool:
-        """Whether the operation replaces a value that is still needed, and that nobody is going to write again."""
+        """Return whether the operation overwrites a value that is still needed and will not be written again."""
         if self.writes[number] is ANY:
             return False
         value = self._held(now, number)
@@ -216,17 +215,19 @@ class _Needs:
         return self._to_come(self.needed, value, now, number) and not self._to_come(self.written, value, now, number)
 
     def nobodys(self, now: Sequence[int], number: int) -> bool:
-        """Whether it is a write of what nobody will find, in the place of what nobody will find."""
-        place = self.search.object[number]
-        if self.writes[number] is ANY or self.swaps[number] or place in self.differs:
+        """Return whether this is a plain write, and neither the old nor the new value will be read."""
+        object_id = self.search.object[number]
+        if self.writes[number] is ANY or self.swaps[number] or object_id in self.differs:
             return False
-        values = self._held(now, number), (place, self.writes[number])
+        values = self._held(now, number), (object_id, self.writes[number])
         return not any(self._to_come(self.found, value, now, number) for value in values)
 
     def _held(self, now: Sequence[int], number: int) -> _Value:
-        place = self.search.object[number]
-        (state,) = self.search.table.states[now[self.search.processes + place]]
-        return place, canonical(state)
+        object_id = self.search.object[number]
+        (state,) = self.search.table.states[now[self.search.processes + object_id]]
+        return object_id, canonical(state)
 
-    def _to_come(self, who: dict[_Value, dict[int, int]], value: _Value, now: Sequence[int], besides: int) -> bool:
-        return any(last >= now[process] and last != besides for process, last in who.get(value, {}).items())
+    def _to_come(
+        self, last_uses: dict[_Value, dict[int, int]], value: _Value, now: Sequence[int], excluded: int
+    ) -> bool:
+        return any(last >= now[process] and last != excluded for process, last in last_uses.get(value, {}).items())

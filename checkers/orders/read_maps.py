@@ -1,8 +1,8 @@
-"""The ways in which the reads of registers can be matched with writes, where values do not tell.
+"""Matches register reads to their possible writes when values are ambiguous.
 
-A read map says for each read which write it found (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997).
-After `write 1, delete`, a read of null has found the delete or the initial value, so there are two read maps. In both,
-the delete is a version of its own, like any other write.
+A *read map* assigns a source write to each read (Gibbons & Korach, "Testing shared memories", SIAM J. Comput. 1997).
+After `write 1, delete`, a read of null observed either the delete or the initial value, so there are two read maps. In
+both, the delete is a separate version, like any other write.
 """
 
 from bisect import bisect_left
@@ -17,7 +17,7 @@ from ..models.model import ANY, Access
 from .versions import Versions
 
 ReadMap: TypeAlias = Mapping[int, Operation | None]
-"""For some operations, by index, the write that each has found; None is the initial value."""
+"""Maps the indexes of some reads to their source writes. None is the initial value."""
 
 
 class ReadMaps:
@@ -28,17 +28,17 @@ class ReadMaps:
         self._register_of = {operation.index: each for each in self._registers for operation in each.operations}
 
     def __len__(self) -> int:
-        """How many operations there are."""
+        """Return the number of operations."""
         return len(self._register_of)
 
     def sources(self, read: Operation) -> Iterator[Operation | None]:
-        """The writes that the operation can have found, the likeliest first."""
+        """Yield the writes that the read may have observed, likeliest first."""
         return self._register_of[read.index].sources(read)
 
     def applied(self, chosen: ReadMap) -> tuple[list[Versions], list[Operation]]:
-        """The registers in which each write is a version, and the reads whose source is still open.
+        """Return the registers with one version per write, and the reads whose source is still undecided.
 
-        A read has the source that is `chosen`, or its only one. An open read constrains nothing.
+        A read uses its `chosen` source, or its only possible one. An undecided read adds no constraints.
         """
         applied = [each.applied(chosen) for each in self._registers]
         return [register for register, _ in applied], [read for _, reads in applied for read in reads]
@@ -54,13 +54,13 @@ class _Register:
             self._writes_of.setdefault(self._access[write.index].writes, []).append(write)
 
     def sources(self, read: Operation) -> Iterator[Operation | None]:
-        """First the writes that began before the read ended, from the last one back; then the later ones."""
+        """Yield the writes called before the read ended (latest first), the initial value, and then later writes."""
         access = self._access[read.index]
         writes = self._writes if access.reads is ANY else self._writes_of.get(access.reads, [])
         end = read.call if read.return_ is None else read.return_
         begun = bisect_left(writes, end, key=attrgetter("call"))
-        for place in chain(reversed(range(begun)), [None], range(begun, len(writes))):
-            write = None if place is None else writes[place]
+        for position in chain(reversed(range(begun)), [None], range(begun, len(writes))):
+            write = None if position is None else writes[position]
             value = self._recorded.initial if write is None else self._access[write.index].writes
             if write is not read and value != access.differs and access.reads in (ANY, value):
                 yield write
@@ -68,9 +68,9 @@ class _Register:
     def applied(self, chosen: ReadMap) -> tuple[Versions, list[Operation]]:
         happened = [each for each in self.operations if each.outcome == "ok"]
         seen: set[int] = set()
-        found: dict[int, Hashable] = {}
+        read_versions: dict[int, Hashable] = {}
         open_reads = []
-        for operation in happened:  # which grows by the writes of unknown outcome that were found
+        for operation in happened:  # The loop appends observed writes with unknown outcomes.
             access = self._access[operation.index]
             if access.reads is ANY and access.differs is ANY:
                 continue
@@ -79,26 +79,28 @@ class _Register:
                 open_reads.append(operation)
                 continue
             (source,) = sources
-            found[operation.index] = _version(source)
+            read_versions[operation.index] = _version(source)
             if source is not None and source.outcome != "ok" and source.index not in seen:
                 seen.add(source.index)
                 happened.append(source)
-        return self._versions(sorted(happened, key=attrgetter("call")), found, frozenset(seen)), open_reads
+        return self._versions(sorted(happened, key=attrgetter("call")), read_versions, frozenset(seen)), open_reads
 
-    def _versions(self, happened: Sequence[Operation], found: Mapping[int, Hashable], seen: frozenset[int]) -> Versions:
+    def _versions(
+        self, happened: Sequence[Operation], read_versions: Mapping[int, Hashable], seen: frozenset[int]
+    ) -> Versions:
         access: dict[int, Access] = {}
         writers: dict[Hashable, Operation | None] = {_version(None): None}
         readers: dict[Hashable, list[Operation]] = {}
         for each in happened:
             is_write = self._access[each.index].writes is not ANY
-            access[each.index] = Access(found.get(each.index, ANY), _version(each) if is_write else ANY)
+            access[each.index] = Access(read_versions.get(each.index, ANY), _version(each) if is_write else ANY)
             if is_write:
                 writers[_version(each)] = each
-            if each.index in found:
-                readers.setdefault(found[each.index], []).append(each)
+            if each.index in read_versions:
+                readers.setdefault(read_versions[each.index], []).append(each)
         return Versions(self._recorded.key, _version(None), tuple(happened), access, writers, readers, (), (), seen)
 
 
 def _version(write: Operation | None) -> Hashable:
-    """What stands for the value of a write, and of no other."""
+    """Return a unique version id for the write."""
     return "initial" if write is None else write.index

@@ -1,14 +1,14 @@
 """Derives the precedences that every sequential order must have. A cycle among them proves that there is none.
 
-For registers with traceable values (versions.py). An operation comes after those before it in its process, and a read
-after the write that it found. If a write of the same key
+This applies to registers with traceable values (versions.py). It starts from process order and the order from each
+write to its reads. If read R observed write W, and V is another write to the same key:
 
-* comes before a read that found another write, it comes before that write;
-* comes after a write that a read found, it comes after that read.
+- `found-later`: if V precedes R, then V precedes W.
+- `overwritten-later`: if W precedes V, then R precedes V.
 
-Either may let others follow, so both are repeated until nothing new does: Bouajjani, Enea, Guerraoui & Hamza, "On
-verifying causal consistency" (POPL 2017), section 5, the relation whose cycles are the bad pattern CyclicHB of one
-process, here of all operations. No cycle does not mean that there is an order.
+The rules are applied until they reach a fixed point. This extends to all operations the per-process relation behind the
+bad pattern CyclicHB (Bouajjani, Enea, Guerraoui & Hamza, "On verifying causal consistency", POPL 2017, section 5). The
+absence of a cycle does not prove that an order exists.
 """
 
 from bisect import bisect_left
@@ -26,21 +26,19 @@ from .graphs import components, shortest_path
 from .versions import Versions
 
 Reason = Literal["process", "read", "found-later", "overwritten-later"]
-"""Why one operation comes before another: it came first in its process; the other found what it wrote; the other wrote
-what was found by one that this precedes; this found what the other replaced."""
+"""Why one operation precedes another: process order, a read of its value, or one of the two rules above."""
 
 CELLS: Final = 20_000_000
-"""How large the table of operations by processes may be."""
+"""The maximum total size of the vector clocks: operations times processes."""
 
 _STARTS: Final = 50
-"""From how many operations on cycles a short one is looked for."""
+"""The number of start operations to try when looking for a short cycle."""
 
 
 class Link(Struct, frozen=True):
-    """`before` comes before `after`; None stands for the initial values.
+    """A precedence between two operations. None represents the initial values.
 
-    `via` is the read that found what `after` wrote, of `found-later`; who wrote what `before` found, of
-    `overwritten-later`.
+    `via` is the rule's third operation: the read R for `found-later`, and the write W for `overwritten-later`.
     """
 
     before: Operation | None
@@ -50,11 +48,14 @@ class Link(Struct, frozen=True):
 
 
 class Saturation(Struct, frozen=True):
-    """Links between processes, by operation indexes. If `cycle` is not empty there is no sequential order.
+    """The derived precedences, or a cycle among them.
 
-    `involved` holds the operations from which that follows, those of the cycle among them: they alone have none either.
-    `writes` holds pairs of writes of one key, from which with the order of each process all follow that are known.
-    `complete` unless there was not enough time or memory to follow all.
+    Attributes:
+        links: Precedences in addition to process order, as pairs of operation indexes.
+        writes: Pairs of writes to one key. With process order, they imply all known precedences between its writes.
+        cycle: If not empty, there is no sequential order.
+        involved: The operations that imply the cycle, including its own. They have no sequential order either.
+        complete: False if the time or memory limit was reached.
     """
 
     links: Sequence[tuple[int, int]] = ()
@@ -65,9 +66,9 @@ class Saturation(Struct, frozen=True):
 
 
 def saturate(registers: Sequence[Versions], deadline: float | None = None, cells: int = CELLS) -> Saturation:
-    """Everything that follows by the rules above, with a table of so many cells at most.
+    """Apply the rules until they reach a fixed point or a cycle.
 
-    `deadline` is a time of `monotonic`, in seconds.
+    `deadline` is a `monotonic` time in seconds, and `cells` limits the size of the vector clocks.
     """
     processes = {operation.process for register in registers for operation in register.operations}
     if sum(len(register.operations) for register in registers) * len(processes) > cells:
@@ -87,33 +88,34 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
 
 
 class _Register(Struct):
-    """Where a key was written: in each process the positions of writes, and their numbers."""
+    """The writes to one key, by process: their positions within the process, and their operation numbers."""
 
     positions: dict[int, list[int]] = {}
     writes: dict[int, list[int]] = {}
 
     def last_before(self, process: int, position: int) -> int | None:
         """The last write of the process before that position."""
-        place = bisect_left(self.positions[process], position)
-        return self.writes[process][place - 1] if place else None
+        index = bisect_left(self.positions[process], position)
+        return self.writes[process][index - 1] if index else None
 
 
 class _Relation:
-    """Operations that certainly happened have numbers; 0 stands for the initial values, in a process of its own.
+    """The precedence relation on the operations that certainly took effect.
 
-    A clock says for each process how many of its operations are known to come before, or to be this one.
+    They are numbered from 1. Number 0 writes the initial values, in a separate process. An operation's vector clock
+    counts the operations of each process that are known to precede it, including itself.
     """
 
     def __init__(self, registers: Sequence[Versions]) -> None:
         present = [
-            (operation, place)
-            for place, register in enumerate(registers)
+            (operation, index)
+            for index, register in enumerate(registers)
             for operation in register.operations
             if register.happened(operation)
         ]
         present.sort(key=lambda each: each[0].index)
         self.operations: list[Operation | None] = [None, *(operation for operation, _ in present)]
-        number = {operation.index: place for place, (operation, _) in enumerate(present, start=1)}
+        number = {operation.index: index for index, (operation, _) in enumerate(present, start=1)}
         processes: dict[int, int] = {}
         self.process = [0]
         self.position = [0]
@@ -128,25 +130,25 @@ class _Relation:
         self.after: list[dict[int, Reason]] = [{} for _ in self.operations]
         self.rounds = 0
         self.round: dict[tuple[int, int], int] = {}
-        """In which round a pair that was not known at first became known, and `via` which third operation."""
+        """The round in which each derived edge was added. `via` has its third operation."""
         self.via: dict[tuple[int, int], int] = {}
         self.clocks: list[list[int]] = []
         self.register = [_Register({0: [0]}, {0: [0]}) for _ in registers]
         self.reads: list[tuple[int, int, _Register]] = []
-        """A read, the write that it found, and where."""
+        """(read, observed write, register)."""
         self.written: list[tuple[int, _Register]] = []
         self.readers: dict[tuple[int, int], dict[int, int]] = {}
-        """For each write and register, by process, the last one to find it."""
+        """For each (write, register id), the last reader in each process."""
         for sequence in self.sequences[1:]:
             self.after[0][sequence[0]] = "process"
-        for operation, place in present:
-            self._add(registers[place], place, number, operation)
+        for operation, index in present:
+            self._add(registers[index], index, number, operation)
 
-    def _add(self, versions: Versions, place: int, number: dict[int, int], operation: Operation) -> None:
-        this, register = number[operation.index], self.register[place]
-        found: Hashable = versions.found(operation)
-        if found is not ANY:
-            writer = versions.writers[found]
+    def _add(self, versions: Versions, register_index: int, number: dict[int, int], operation: Operation) -> None:
+        this, register = number[operation.index], self.register[register_index]
+        observed: Hashable = versions.found(operation)
+        if observed is not ANY:
+            writer = versions.writers[observed]
             write = 0 if writer is None else number[writer.index]
             self.reads.append((this, write, register))
             self.readers.setdefault((write, id(register)), {})[self.process[this]] = this
@@ -158,27 +160,27 @@ class _Relation:
             register.writes.setdefault(self.process[this], []).append(this)
 
     def successors(self, number: int) -> Iterator[int]:
-        sequence, place = self.sequences[self.process[number]], self.position[number] + 1
-        if place < len(sequence):
-            yield sequence[place]
+        sequence, next_position = self.sequences[self.process[number]], self.position[number] + 1
+        if next_position < len(sequence):
+            yield sequence[next_position]
         yield from self.after[number]
 
     def in_order(self) -> list[int] | None:
-        """All numbers, each after those known to come before; None if there is a cycle."""
-        missing = [0] * len(self.operations)
-        for number in range(len(missing)):
+        """Return the operation numbers in topological order, or None if there is a cycle."""
+        in_degree = [0] * len(self.operations)
+        for number in range(len(in_degree)):
             for following in self.successors(number):
-                missing[following] += 1
-        order = [number for number, count in enumerate(missing) if not count]
+                in_degree[following] += 1
+        order = [number for number, count in enumerate(in_degree) if not count]
         for number in order:
             for following in self.successors(number):
-                missing[following] -= 1
-                if not missing[following]:
+                in_degree[following] -= 1
+                if not in_degree[following]:
                     order.append(following)
-        return order if len(order) == len(missing) else None
+        return order if len(order) == len(in_degree) else None
 
     def extend(self, order: Sequence[int]) -> bool:
-        """Add the links that follow from those known by now; whether there were any."""
+        """Apply both rules once, and return whether they found new precedences."""
         self._set_clocks(order)
         new = [*self._found_later(), *self._overwritten_later()]
         self.rounds += 1
@@ -190,10 +192,10 @@ class _Relation:
         return bool(new)
 
     def _found_later(self) -> Iterator[tuple[int, int, Reason, int]]:
-        for read, found, register in self.reads:
+        for read, source, register in self.reads:
             for write in self._written_before(read, register):
-                if write not in (found, read) and not self._known(write, found):
-                    yield write, found, "found-later", read
+                if write not in (source, read) and not self._known(write, source):
+                    yield write, source, "found-later", read
 
     def _overwritten_later(self) -> Iterator[tuple[int, int, Reason, int]]:
         for write, register in self.written:
@@ -214,7 +216,7 @@ class _Relation:
         return self.clocks[after][self.process[before]] > self.position[before]
 
     def _written_before(self, number: int, register: _Register) -> Iterator[int]:
-        """The last writes of each process that come before the operation."""
+        """Yield each process's last write to the register that precedes the operation."""
         own, clock = self.process[number], self.clocks[number]
         for process in register.positions:
             last = register.last_before(process, self.position[number] if process == own else clock[process])
@@ -240,7 +242,7 @@ class _Relation:
         ]
 
     def cycle(self) -> Sequence[int]:
-        """A short cycle: its first number is its last."""
+        """Return a short cycle, with its first number repeated at the end."""
         paths: list[Sequence[int]] = []
         for component in components(range(len(self.operations)), self.successors):
             within = self._within(frozenset(component))
@@ -254,7 +256,7 @@ class _Relation:
         return lambda number: (each for each in self.successors(number) if each in inside)
 
     def told(self, cycle: Sequence[int]) -> tuple[Link, ...]:
-        """The cycle as links; several in a row in one process are one."""
+        """Convert the cycle to links, merging consecutive process order edges."""
         links: list[Link] = []
         for before, after in pairwise(cycle):
             via = self.via.get((before, after))
@@ -271,7 +273,7 @@ class _Relation:
         return "process" if follows else self.after[before].get(after, "process")
 
     def involved(self, cycle: Sequence[int]) -> tuple[Operation, ...]:
-        """Everything from which the cycle follows, rule by rule."""
+        """Return the operations that imply the cycle, by tracing each derived edge back to its premises."""
         numbers: set[int] = set()
         work, done = list(pairwise(cycle)), set()
         while work:
@@ -292,11 +294,11 @@ class _Relation:
         return self._explained(numbers)
 
     def _explained(self, numbers: set[int]) -> tuple[Operation, ...]:
-        """The operations, those that wrote what they found, and those that show that they happened."""
-        found = {read: write for read, write, _ in self.reads}
+        """Return the operations and, transitively, the writes that they read and their `_reader` witnesses."""
+        source_of = {read: write for read, write, _ in self.reads}
         work = list(numbers)
         for number in work:
-            for other in (found.get(number, number), self._reader(number)):
+            for other in (source_of.get(number, number), self._reader(number)):
                 if other not in numbers:
                     numbers.add(other)
                     work.append(other)
@@ -306,8 +308,8 @@ class _Relation:
         return lambda number: (each for each in self.successors(number) if self.round.get((number, each), 0) < limit)
 
     def _reader(self, number: int) -> int:
-        """Who shows that the operation happened: itself, or one that found what it wrote."""
+        """Return a witness that the operation took effect: itself if it was acknowledged, otherwise a reader."""
         operation = self.operations[number]
         if operation is None or operation.outcome == "ok":
             return number
-        return next(read for read, found, _ in self.reads if found == number)
+        return next(read for read, source, _ in self.reads if source == number)

@@ -1,8 +1,8 @@
-"""Sequential orders of operations on registers: verified, and guessed in linear time.
+"""Verifies sequential orders, and guesses one for registers in linear time.
 
-With values written once, the order of the writes of each key settles everything: a read comes after the write that it
-found and before the next one. The guess takes them in an order that breaks no session guarantee, and follows real time
-where that is possible too; then the processes go on, each as far as it can, until all are done or all are stuck.
+With unique values, each key's write order determines the rest: a read lies between the write that it observed and the
+next one. The guess picks write orders that respect the session guarantees and, if possible, real time. It then advances
+each process as far as it can, until all are finished or blocked.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -19,10 +19,10 @@ from .versions import Versions
 
 
 def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence[int]) -> bool:
-    """Whether the order, of operation indexes, shows that the operations are sequentially consistent.
+    """Return whether `order`, a list of operation indexes, proves sequential consistency.
 
-    It holds all that were `ok`, none that failed, each once; keeps the order of each process; and the model allows it
-    on every object.
+    It must contain every `ok` operation, no failed one and no duplicate, respect process order, and be legal for each
+    object.
     """
     by_index = {operation.index: operation for operation in operations if operation.outcome != "fail"}
     required = {index for index, operation in by_index.items() if operation.outcome == "ok"}
@@ -47,20 +47,20 @@ def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence
 def guess(
     registers: Sequence[Versions], graphs: Sequence[VersionGraph], known: Iterable[tuple[int, int]] = ()
 ) -> tuple[int, ...] | None:
-    """An order that may be sequential: it has to be verified. None if none was found, which says nothing.
+    """Return a candidate order, which the caller must verify. None does not mean that no order exists.
 
-    `known` holds pairs of indexes of writes of one key, the first of which must come first; the graphs are told.
+    `known` has precedences between writes to one key, as pairs of operation indexes. They are added to `graphs`.
     """
-    of = {
+    node_of = {
         writer.index: (graph, version)
         for register, graph in zip(registers, graphs, strict=True)
         for version, writer in enumerate(register.writers.values())
         if writer is not None
     }
     for before, after in known:
-        if before in of and after in of:
-            graph, version = of[before]
-            graph.edges[version].append((of[after][1], KNOWN, None))
+        if before in node_of and after in node_of:
+            graph, version = node_of[before]
+            graph.edges[version].append((node_of[after][1], KNOWN, None))
     objects = []
     for register, graph in zip(registers, graphs, strict=True):
         order = _order_of_writes(register, graph)
@@ -71,7 +71,7 @@ def guess(
 
 
 def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation] | None:
-    """The writes that happened, in an order that suits all processes if only this key counts."""
+    """Order the writes that took effect under this key's constraints, or return None if they conflict."""
     blocks = _blocks(register)
     if blocks is None:
         return None
@@ -98,17 +98,17 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
 
 
 def _blocks(register: Versions) -> dict[int, list[int]] | None:
-    """By its first version: versions that were swapped, one for the other. None if that is not possible."""
-    place = {value: version for version, value in enumerate(register.writers)}
+    """Group the versions into compare-and-set chains, by first version. Return None if one was replaced twice."""
+    version_of = {value: version for version, value in enumerate(register.writers)}
     swapped: dict[int, int] = {}
     for writer in register.writers.values():
-        if writer is not None and register.access[writer.index].reads in place and register.happened(writer):
-            older = place[register.access[writer.index].reads]
+        if writer is not None and register.access[writer.index].reads in version_of and register.happened(writer):
+            older = version_of[register.access[writer.index].reads]
             if older in swapped:
                 return None
-            swapped[older] = place[register.left(writer)]
+            swapped[older] = version_of[register.left(writer)]
     newer = set(swapped.values())
-    blocks = {version: [version] for version in range(len(place)) if version not in newer}
+    blocks = {version: [version] for version in range(len(version_of)) if version not in newer}
     for block in blocks.values():
         while block[-1] in swapped:
             block.append(swapped[block[-1]])
@@ -116,9 +116,9 @@ def _blocks(register: Versions) -> dict[int, list[int]] | None:
 
 
 def _begin_of_zone(register: Versions, value: Hashable) -> float:
-    """Where the period begins in which the value was held: no read is stale in the order of these, if that is possible.
+    """Return the start of the value's zone. Sorting by it avoids all stale reads whenever that is possible.
 
-    Gibbons & Korach (1997), section 4; see write_orders.py.
+    See write_orders.py, and Gibbons & Korach (1997), section 4.
     """
     writer = register.writers[value]
     if writer is None:
@@ -129,7 +129,7 @@ def _begin_of_zone(register: Versions, value: Hashable) -> float:
 
 
 class _Object:
-    """A register, the order of its writes, and how many of them there were."""
+    """A register that is replayed with a fixed write order. `written` counts the writes applied so far."""
 
     def __init__(self, register: Versions, writes: Sequence[Operation]) -> None:
         self.access = register.access
@@ -138,56 +138,58 @@ class _Object:
         self.written = 0
         self.value = register.initial
         self.waiting: list[int] = []
-        """Processes that can go on only when something has changed here."""
+        """The processes that are blocked on this register."""
         self.to_find = dict.fromkeys(register.writers, 0)
-        """How many operations still have to find a value, before it is replaced."""
+        """For each value, the number of operations that must still read it before it is overwritten."""
         for each in self.operations:
             if self.access[each.index].reads in self.to_find:
                 self.to_find[self.access[each.index].reads] += 1
 
     def ready(self, operation: Operation) -> bool:
-        """Whether it is the turn of the operation."""
-        done = self.access[operation.index]
-        if done.reads is not ANY and done.reads != self.value:
+        """Return whether the operation can be applied now."""
+        effect = self.access[operation.index]
+        if effect.reads is not ANY and effect.reads != self.value:
             return False
-        if done.writes is ANY:
-            return done.differs is ANY or done.differs != self.value
+        if effect.writes is ANY:
+            return effect.differs is ANY or effect.differs != self.value
         if self.written == len(self.writes) or self.writes[self.written] is not operation:
             return False
-        return self.to_find.get(self.value, 0) == (done.reads in self.to_find)
+        return self.to_find.get(self.value, 0) == (effect.reads in self.to_find)
 
     def do(self, operation: Operation) -> bool:
-        """Let it happen; whether others may be able to go on now."""
-        done = self.access[operation.index]
-        if done.reads in self.to_find:
-            self.to_find[done.reads] -= 1
-        if done.writes is ANY:
-            return self.to_find.get(self.value, 0) <= 1  # A compare-and-set is the last to find the value.
+        """Apply the operation, and return whether that may unblock other processes."""
+        effect = self.access[operation.index]
+        if effect.reads in self.to_find:
+            self.to_find[effect.reads] -= 1
+        if effect.writes is ANY:
+            return self.to_find.get(self.value, 0) <= 1  # A compare-and-set must be the value's last reader.
         self.written += 1
-        self.value = done.writes
+        self.value = effect.writes
         return True
 
 
 def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
-    """Let the processes go on, each as far as it can, until all are done or all are stuck."""
-    steps = sorted(((each, one) for one in objects for each in one.operations), key=lambda step: step[0].index)
+    """Advance each process as far as possible. Return the resulting order, or None if some process stays blocked."""
+    steps = sorted(
+        ((each, register) for register in objects for each in register.operations), key=lambda step: step[0].index
+    )
     sessions: dict[int, list[tuple[Operation, _Object]]] = {}
-    for operation, one in steps:
-        sessions.setdefault(operation.process, []).append((operation, one))
-    place = dict.fromkeys(sessions, 0)
+    for operation, register in steps:
+        sessions.setdefault(operation.process, []).append((operation, register))
+    progress = dict.fromkeys(sessions, 0)
     order: list[int] = []
     work = list(sessions)
     while work:
         process = work.pop()
         session = sessions[process]
-        while place[process] < len(session):
-            operation, one = session[place[process]]
-            if not one.ready(operation):
-                one.waiting.append(process)
+        while progress[process] < len(session):
+            operation, register = session[progress[process]]
+            if not register.ready(operation):
+                register.waiting.append(process)
                 break
-            place[process] += 1
+            progress[process] += 1
             order.append(operation.index)
-            if one.do(operation) and one.waiting:
-                work += one.waiting
-                one.waiting = []
+            if register.do(operation) and register.waiting:
+                work += register.waiting
+                register.waiting = []
     return tuple(order) if len(order) == len(steps) else None

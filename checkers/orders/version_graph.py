@@ -16,7 +16,7 @@ from .versions import Versions
 
 
 class Guarantee(IntFlag):
-    """The session guarantees. Each may ask that one version of a register is not newer than another."""
+    """The session guarantees, each of which constrains the order of a register's versions."""
 
     READ_YOUR_WRITES = 1
     MONOTONIC_READS = 2
@@ -25,7 +25,7 @@ class Guarantee(IntFlag):
 
     @property
     def title(self) -> str:
-        """The name as people write it, such as `read-your-writes`."""
+        """The display name, such as `read-your-writes`."""
         return str(self.name).lower().replace("_", "-")
 
 
@@ -36,20 +36,21 @@ REAL_TIME: Final = 16
 INITIAL: Final = 32
 SWAPPED: Final = 64
 KNOWN: Final = 128
-"""Asked for by the caller, who knows it from the other keys, say."""
+"""Labels an edge that the caller added, for example from constraints on other keys."""
 
 ALWAYS: Final = INITIAL | SWAPPED
-"""Reasons why a version is not newer than another, whatever is guaranteed."""
+"""The edge labels that apply regardless of any guarantee."""
 
 Edge = tuple[int, int, Operation | None]
-"""Where it leads, why (one bit), and the operation that found or wrote the version at that end which is one."""
+"""(target node, label bit, operation that read or wrote the edge's version). Between two joints, the last is None."""
 
 
 class VersionGraph(Struct, dict=True):
-    """Nodes are versions, and joints that stand for all versions before or after a point of time.
+    """A graph in which a path from version A to version B means that A is not newer than B.
 
-    A path from one version to another says that it is not newer. Versions have the numbers below `versions`, in the
-    order of `Versions.writers`.
+    The nodes below `versions` are versions, in the order of `Versions.writers`. The others are *joints*: auxiliary
+    nodes that represent all versions up to some point, and keep the number of edges linear. A `mask` selects edges by
+    label.
     """
 
     versions: int
@@ -59,46 +60,43 @@ class VersionGraph(Struct, dict=True):
         self.edges += [[] for _ in range(self.versions)]
 
     def joint(self) -> int:
-        """One more node."""
+        """Add a joint, and return its number."""
         self.edges.append([])
         return len(self.edges) - 1
 
     def following(self, mask: int, nodes: Iterable[int] | None = None) -> Mapping[int, Sequence[int]]:
-        """Where the edges of these reasons lead, for those of the nodes that are, or may be, on a cycle of them.
-
-        None stands for all nodes. What has nothing before it, or nothing after it, is on no cycle.
-        """
+        """Return the adjacency lists under `mask` among `nodes` (default: all), for the nodes on or after a cycle."""
         edges = self.edges
         if nodes is None:
             after = {node: [to for to, why, _ in edges[node] if why & mask] for node in range(len(edges))}
         else:
             inside = frozenset(nodes)
             after = {node: [to for to, why, _ in edges[node] if why & mask and to in inside] for node in inside}
-        missing = dict.fromkeys(after, 0)
+        in_degree = dict.fromkeys(after, 0)
         for targets in after.values():
             for to in targets:
-                missing[to] += 1
-        work = [node for node, count in missing.items() if not count]
+                in_degree[to] += 1
+        work = [node for node, count in in_degree.items() if not count]
         for node in work:
             for to in after.pop(node):
-                missing[to] -= 1
-                if not missing[to]:
+                in_degree[to] -= 1
+                if not in_degree[to]:
                     work.append(to)
         return after
 
     def cycles(self, mask: int, nodes: Iterable[int] | None = None) -> list[list[int]]:
-        """The components under these reasons that hold several versions, among these nodes; all nodes if None."""
+        """Return the strongly connected components with several versions, under `mask` among `nodes` (default: all)."""
         after = self.following(mask, nodes)
-        found = components(sorted(after), lambda node: after[node])
-        return [component for component in found if component[1] < self.versions]
+        all_components = components(sorted(after), lambda node: after[node])
+        return [component for component in all_components if component[1] < self.versions]
 
     @cached_property
     def cyclic(self) -> list[list[int]]:
-        """The cycles if all four guarantees are kept, and real time. The graph has to be complete."""
+        """The `cycles` under all four guarantees and real time. It is cached, so the graph must be complete."""
         return self.cycles(ALWAYS | ALL | REAL_TIME)
 
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
-        """The versions as these reasons ask, by rank where they leave it open; None if that is not possible."""
+        """Sort the versions topologically under `mask`, preferring lower ranks. Return None if a cycle prevents it."""
         after = [[to for to, why, _ in edges if why & mask] for edges in self.edges]
         ranks = [*ranks, *[-inf] * (len(after) - self.versions)]
         order = [node for node in topological_order(after, ranks) if node < self.versions]
@@ -106,26 +104,26 @@ class VersionGraph(Struct, dict=True):
 
 
 def version_graph(register: Versions) -> VersionGraph:
-    """The graph of what all four guarantees and real time ask of the versions of a register."""
-    number = {value: place for place, value in enumerate(register.writers)}
+    """Build the constraints of all four guarantees and real time on a register's versions."""
+    number = {value: version for version, value in enumerate(register.writers)}
     graph = VersionGraph(len(number))
-    found = {each.index: number.get(register.found(each)) for each in register.operations}
-    left = {each.index: number.get(register.left(each)) for each in register.operations}
+    read = {each.index: number.get(register.found(each)) for each in register.operations}
+    written = {each.index: number.get(register.left(each)) for each in register.operations}
     initial = number.get(register.initial)
     processes: dict[int, list[Operation]] = {}
     for operation in register.operations:
         processes.setdefault(operation.process, []).append(operation)
-        older, newer = found[operation.index], left[operation.index]
+        older, newer = read[operation.index], written[operation.index]
         if newer is not None and older is not None and newer != older:
             graph.edges[older].append((newer, SWAPPED, operation))
         if newer is not None and initial is not None:
             graph.edges[initial].append((newer, INITIAL, operation))
     for session in processes.values():
-        _in_sequence(graph, session, left, found, Guarantee.READ_YOUR_WRITES.value)
-        _in_sequence(graph, session, found, found, Guarantee.MONOTONIC_READS.value)
-        _in_sequence(graph, session, left, left, Guarantee.MONOTONIC_WRITES.value)
-        _in_sequence(graph, session, found, left, Guarantee.WRITES_FOLLOW_READS.value)
-    _in_real_time(graph, register.operations, left)
+        _in_sequence(graph, session, written, read, Guarantee.READ_YOUR_WRITES.value)
+        _in_sequence(graph, session, read, read, Guarantee.MONOTONIC_READS.value)
+        _in_sequence(graph, session, written, written, Guarantee.MONOTONIC_WRITES.value)
+        _in_sequence(graph, session, read, written, Guarantee.WRITES_FOLLOW_READS.value)
+    _in_real_time(graph, register.operations, written)
     return graph
 
 
@@ -136,9 +134,10 @@ def _in_sequence(
     after: Mapping[int, int | None],
     why: int,
 ) -> None:
-    """No version in `before` is newer than one in `after` of a later operation of the session.
+    """Order each operation's version in `before` ahead of the versions in `after` of the session's later operations.
 
-    A joint stands for all versions so far; `earlier` for those before the last one, which is not newer than itself.
+    `joint` represents all versions so far. `earlier` excludes the last one, to avoid a path from that version to
+    itself.
     """
     earlier: int | None = None
     joint: int | None = None
@@ -153,14 +152,14 @@ def _in_sequence(
             joint = _joint_after(graph, joint, older, why, operation)
 
 
-def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], left: Mapping[int, int | None]) -> None:
-    """What was left by an operation that had returned is not newer than what one called after that left."""
-    writers = [operation for operation in operations if left[operation.index] is not None]
-    moments = [(operation.call, False, operation) for operation in writers]
-    moments += [(operation.return_, True, operation) for operation in writers if operation.return_ is not None]
+def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], written: Mapping[int, int | None]) -> None:
+    """Order each write's version ahead of the versions of the writes that were called after it returned."""
+    writers = [operation for operation in operations if written[operation.index] is not None]
+    events = [(operation.call, False, operation) for operation in writers]
+    events += [(operation.return_, True, operation) for operation in writers if operation.return_ is not None]
     joint: int | None = None
-    for _, returned, operation in sorted(moments, key=itemgetter(0)):
-        version = left[operation.index]
+    for _, returned, operation in sorted(events, key=itemgetter(0)):
+        version = written[operation.index]
         assert version is not None
         if returned:
             joint = _joint_after(graph, joint, version, REAL_TIME, operation)
@@ -169,7 +168,7 @@ def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], left: Ma
 
 
 def _joint_after(graph: VersionGraph, last: int | None, version: int, why: int, operation: Operation) -> int:
-    """A joint for the version and for all that the last joint stands for."""
+    """Add a joint that follows both `version` and the joint `last`."""
     joint = graph.joint()
     if last is not None:
         graph.edges[last].append((joint, why, None))

@@ -1,9 +1,8 @@
-"""Finds the write from which each read got its value, where that is certain.
+"""Finds the write that each read observed, where that is certain.
 
-A value is traceable if exactly one operation can have written it, or if nobody wrote it and it is the initial value.
-Weaker guarantees than linearizability are judged by what was read from whom (Gibbons & Korach, "Testing shared
-memories", SIAM J. Comput. 1997, call that a read map), so other values constrain nothing here.
-read_maps.py has the writes that reads of them may have found.
+A value is *traceable* if it has exactly one possible source: a single write, or the initial state. Guarantees weaker
+than linearizability depend on the source of each read (the *read map* of Gibbons & Korach, "Testing shared memories",
+SIAM J. Comput. 1997), so other values add no constraints here. read_maps.py enumerates their possible sources.
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -19,12 +18,15 @@ from ..models.values import canonical
 
 
 class Versions(Struct, frozen=True):
-    """The traceable values of one register. Values are in `canonical` form, operations in the order of their calls.
+    """The traceable values of one register. Values are in `canonical` form, and operations in call order.
 
-    `writers` names who wrote each value, None for the initial one. `readers` are operations `ok` that found the value,
-    successful compare-and-sets among them. `unwritten` are those that found a value that nobody can have written,
-    `ambiguous` those that found one that several can have. `access` has every operation that may have taken effect, by
-    its index. `seen` has the indexes of operations of unknown outcome whose own read counts, since they took effect.
+    Attributes:
+        access: The effect of each operation that may have taken effect, by index.
+        writers: The write of each traceable value, or None for the initial value.
+        readers: The `ok` operations that read each traceable value, including successful compare-and-sets.
+        unwritten: The operations that read a value with no possible source.
+        ambiguous: The operations that read a value with several possible sources.
+        seen: The indexes of operations with unknown outcomes that took effect, so that their reads count.
     """
 
     key: Value
@@ -38,7 +40,7 @@ class Versions(Struct, frozen=True):
     seen: frozenset[int] = frozenset()
 
     def found(self, operation: Operation) -> Hashable:
-        """The traceable value that the operation certainly found, or ANY."""
+        """Return the traceable value that the operation certainly read, or ANY."""
         has_read = operation.outcome == "ok" or operation.index in self.seen
         value = self.access[operation.index].reads if has_read else ANY
         return value if value in self.writers else ANY
@@ -49,14 +51,14 @@ class Versions(Struct, frozen=True):
         return value if self.writers.get(value) is not None else ANY
 
     def happened(self, operation: Operation) -> bool:
-        """Whether the operation certainly took effect: it was acknowledged, or what it wrote was found."""
+        """Return whether the operation certainly took effect: it was acknowledged, or its value was read."""
         return operation.outcome == "ok" or bool(self.readers.get(self.left(operation)))
 
 
 def versions(model: Model, history: History) -> tuple[Versions, ...]:
-    """What each register of the history held, in the order of first use.
+    """Return the versions of each register, in order of first use.
 
-    Raises UsageError for a model whose operations have no `access`, HistoryError for an operation unknown to it.
+    Raise UsageError if the model has no `access`, and HistoryError for an unsupported operation.
     """
     if model.access is None:
         raise UsageError(f"the model {model.name} is not a register: this guarantee applies only to registers")

@@ -1,4 +1,8 @@
-"""Orders the writes of one register so that reads are as fresh as possible, as staleness.py defines it."""
+"""Orders the writes of one register to minimize the age of its reads, as defined in staleness.py.
+
+A value's *zone* lies between the first return and the last call among its write and its reads. It is a *forward zone*
+if the return comes first, in which case a linearizable register holds the value throughout.
+"""
 
 from bisect import bisect_left
 from collections import deque
@@ -10,10 +14,9 @@ from msgspec import Struct
 
 
 class Write(Struct, frozen=True):
-    """A write that happened between the positions `call` and `end`; reads of its value were called up to `seen`.
+    """A write that took effect between the event positions `call` and `end`. All positions in a history are distinct.
 
-    `end` is no later than the first return of such a read. `seen` is -1 if there is none. No two of the positions in a
-    history are equal.
+    `end` is no later than the first return of a read of its value. `seen` is the last call of such a read, or -1.
     """
 
     call: int
@@ -22,27 +25,27 @@ class Write(Struct, frozen=True):
 
 
 Order: TypeAlias = Sequence[int]
-"""The places of the writes in a sequence of them, arranged so that real time is respected."""
+"""Indexes into a list of writes, in an order that respects real time."""
 
 
 def age(writes: Sequence[Write], order: Order) -> int:
-    """How many writes old the stalest read is, if writes happened in this order and reads are put in at their best."""
-    places = sorted(range(len(order)), key=lambda place: writes[order[place]].end)
-    ends = [writes[order[place]].end for place in places]
-    last = list(accumulate(places, max))
+    """Return the age of the stalest read under this write order, with each read placed optimally."""
+    positions = sorted(range(len(order)), key=lambda position: writes[order[position]].end)
+    ends = [writes[order[position]].end for position in positions]
+    last = list(accumulate(positions, max))
     oldest = 0
-    for place, write in enumerate(order):
+    for position, write in enumerate(order):
         ended = bisect_left(ends, writes[write].seen)
         if ended:
-            oldest = max(oldest, last[ended - 1] - place)
+            oldest = max(oldest, last[ended - 1] - position)
     return oldest
 
 
 def by_zone(writes: Sequence[Write]) -> Order:
-    """The order by the beginnings of zones: no read is stale in it if that is possible at all.
+    """Order the writes by the start of their zones. If any order has no stale read, this one has none.
 
-    Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4. If of two writes the second had to
-    come before the first, the zone of the second would overlap the forward zone of the first.
+    Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4. If two writes had to be in the
+    opposite order, the zone of the second would overlap the forward zone of the first.
     """
     return sorted(range(len(writes)), key=lambda each: min(writes[each].end, max(writes[each].call, writes[each].seen)))
 
@@ -53,9 +56,9 @@ def by_end(writes: Sequence[Write]) -> Order:
 
 
 def by_need(writes: Sequence[Write]) -> Order:
-    """An order made from its end by a rule of thumb: whoever has been waited for longest comes as soon as possible.
+    """Build an order backwards with a greedy heuristic that places the longest-waiting write as soon as possible.
 
-    Once a write is in its place, all are waited for that were read after it had ended.
+    When a write is placed, each remaining write whose value was read after it ended starts to wait.
     """
     live = _Live(writes)
     waiting: deque[int] = deque()
@@ -78,12 +81,16 @@ def by_need(writes: Sequence[Write]) -> Order:
 
 
 def no_older_than_one(writes: Sequence[Write]) -> Order | None:
-    """An order in which no read is more than one write old, or None if there is none.
+    """Return an order in which no read is more than one write old, or None if there is none.
 
-    LBT of Golab, Hurwitz & Li, "On the k-atomicity-verification problem" (ICDCS 2013). The order is made from its end.
-    Whatever was read after the last write had ended must come right before it: if there are two such, it cannot be the
-    last; if there is one, what comes next is known; if there is none, what is in place by then restricts the rest no
-    more, so that no other choice has to be tried. Choices are tried side by side, for ever more steps.
+    This is LBT from Golab, Hurwitz & Li, "On the k-atomicity-verification problem" (ICDCS 2013). It builds the order
+    backwards. A write whose value was read after the last write ended must directly precede that write:
+
+    - With two such writes, the candidate cannot be last.
+    - With one, the next choice is forced.
+    - With none, the placed writes no longer constrain the rest, so no backtracking is needed.
+
+    Candidates are tried in turn, with a step limit that doubles each round.
     """
     live = _Live(writes)
     placed: list[int] = []
@@ -106,10 +113,9 @@ def no_older_than_one(writes: Sequence[Write]) -> Order | None:
 
 
 def _chain(live: "_Live", last: int, steps: int) -> tuple[bool, list[int] | None]:
-    """The writes that are in place, last first, once `last` is and all that follows from it; they are taken out.
+    """Place `last` and the writes that it forces, and remove them from `live`. Return (decided, chain).
 
-    None, and nothing is taken out, if that is not possible, or not within so many steps; the first result tells
-    whether it is decided.
+    The chain is in reverse order. On a conflict or after `steps` steps, it is None and `live` is unchanged.
     """
     chain: list[int] = []
     decided = True
@@ -128,7 +134,7 @@ def _chain(live: "_Live", last: int, steps: int) -> tuple[bool, list[int] | None
 
 
 class _Line:
-    """Some of the numbers from 0 on, the one with the largest key first. What was removed last can be put back."""
+    """A doubly linked list of indexes, by descending key. Removals can be undone in reverse order."""
 
     def __init__(self, keys: Sequence[int]) -> None:
         self._head = len(keys)
@@ -162,7 +168,7 @@ class _Line:
 
 
 class _Live:
-    """The writes that are not in place yet."""
+    """The writes that have not been placed yet."""
 
     def __init__(self, writes: Sequence[Write]) -> None:
         self.writes = writes
@@ -179,12 +185,12 @@ class _Live:
             line.restore(write)
 
     def can_be_last(self, write: int) -> bool:
-        """Whether no other one was called after this had ended."""
+        """Return whether no other remaining write was called after this one ended."""
         latest = next((other for other in self.by_call if other != write), None)
         return latest is None or self.writes[latest].call < self.writes[write].end
 
     def candidates(self) -> list[int]:
-        """All that can be last."""
+        """Return the writes that can be last."""
         latest = self.by_call.first()
         ended = takewhile(lambda each: self.writes[each].end > self.writes[latest].call, self.by_end)
         return [latest, *(each for each in ended if each != latest)]
