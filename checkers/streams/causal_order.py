@@ -25,20 +25,20 @@ class _CausalOrder:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        wrong, count = [], 0
+        anomalies, count = [], 0
         for operations in history.by_key().values():
             before = causes(operations)
             reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
-            wrong += [finding for read in reads for finding in _too_early(read, before)]
+            anomalies += [finding for read in reads for finding in _too_early(read, before)]
             count += len(reads)
-        return verdict(self.name, wrong, f"{count} reads list every value after the values that caused it")
+        return verdict(self.name, anomalies, f"{count} reads list every value after the values that caused it")
 
 
 def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:
-    """For each value that was broadcast, those that its process knew of, with the operation by which it did.
+    """Map each broadcast value to the values that its process already knew, each with the operation that revealed it.
 
-    A broadcast that was not answered may have come to nothing, and then causes nothing. Of a value that was broadcast
-    twice nobody can tell which broadcast was delivered.
+    An unacknowledged broadcast may have had no effect, so it does not make its value known. A value that was broadcast
+    twice gets no causes, because it is unknown which broadcast was delivered.
     """
     known: dict[Hashable, dict[Hashable, Operation]] = {}
     before: dict[Hashable, dict[Hashable, Operation]] = {}
@@ -56,18 +56,18 @@ def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Ope
 
 
 def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:
-    """Values in the read that come before, or without, what caused them."""
+    """Find the values that the read lists before, or without, one of their causes."""
     assert isinstance(read.output, tuple)
     seen: set[Hashable] = set()
-    wrong = []
+    anomalies = []
     for value in read.output:
         for cause, operation in before.get(canonical(value), {}).items():
             if cause not in seen:
-                wrong.append(ValueAnomaly("before what caused it", value, (operation, read)))
+                anomalies.append(ValueAnomaly("before what caused it", value, (operation, read)))
                 break
         seen.add(canonical(value))
-    return wrong
+    return anomalies
 
 
 causal_order: Checker = _CausalOrder()
-"""The checker of causal broadcast."""
+"""Checks that broadcasts are delivered in causal order."""

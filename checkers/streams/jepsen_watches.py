@@ -1,7 +1,7 @@
 """Checks the histories of Jepsen's watch test for etcd (jepsen.etcd.watch), whose writes record no revisions.
 
-Clients `write` unique values to one key. Each `watch` and `final-watch` answers a map whose `log` has the values that
-its process received since its last watch. So the values of each process must begin one common order of the writes.
+Clients `write` unique values to one key. Each `watch` and `final-watch` returns a map whose `log` has the values
+received since the process's last watch. Each process must receive a prefix of one common write order.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,22 +24,22 @@ def fits(operations: Sequence[Operation]) -> bool:
 
 
 def client(operation: Operation) -> str:
-    """The client of an operation in words. In a run it keeps its name when its process changes."""
+    """Return the display name of the operation's client. In a run, this name survives a change of process."""
     node = operation.node or ""
     return f"client {node[1:]}" if node[:1] == "c" and node[1:].isdigit() else f"process {operation.process}"
 
 
 def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
-    """The findings, the number of changes that were delivered, and why the history may prove too little."""
+    """Return the anomalies, the number of delivered changes, and the reason if the check is inconclusive."""
     possible = [each for each in operations if each.f == "write" and each.outcome != "fail"]
     writes = {each.input: each for each in possible}
     if len(writes) < len(possible):
         return [], 0, "a value was written twice, so changes cannot be told apart: write unique values"
     logs: dict[int, Log] = {}
-    wrong = []
+    anomalies = []
     for each in operations:
         if "nonmonotonic-watch" in (each.error or ""):
-            wrong.append(
+            anomalies.append(
                 ValueAnomaly("repeated or reordered change", f"{client(each)} received an old revision", (each,))
             )
         if each.f in ("watch", "final-watch") and each.outcome == "ok":
@@ -48,9 +48,9 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
                 return [], 0, f"operation {each.index} ({each.f}) did not return a map with a list under `log`"
             logs.setdefault(each.process, []).extend((value, each) for value in values)
     acknowledged = sorted((each for each in possible if each.outcome == "ok"), key=lambda each: each.return_ or 0)
-    wrong += [finding for log in logs.values() for finding in _against_writes(log, writes, acknowledged)]
+    anomalies += [finding for log in logs.values() for finding in _against_writes(log, writes, acknowledged)]
     longest = max(logs.values(), key=len, default=[])
-    wrong = wrong or [finding for log in logs.values() for finding in _against_log(log, longest)]
+    anomalies = anomalies or [finding for log in logs.values() for finding in _against_log(log, longest)]
     finals = [each for each in operations if each.f == "final-watch"]
     behind = [
         client(final)
@@ -58,7 +58,7 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
         if {each.input for each in acknowledged if each.precedes(final)} - dict(logs.get(final.process, ())).keys()
     ]
     unknown = f"{behind[0]} had not received the last writes when its final watch ended" if behind else ""
-    return wrong, sum(map(len, logs.values())), unknown
+    return anomalies, sum(map(len, logs.values())), unknown
 
 
 def _logged(output: Value) -> tuple[Value, ...] | None:
@@ -73,9 +73,9 @@ def _logged(output: Value) -> tuple[Value, ...] | None:
 def _against_writes(
     log: Log, writes: Mapping[Value, Operation], acknowledged: Sequence[Operation]
 ) -> Iterator[ValueAnomaly]:
-    """Each value was written, comes once, and comes after all writes that were acknowledged before its own began."""
+    """Check that each value was written, arrives once, and follows all writes acknowledged before its write began."""
     seen: set[Value] = set()
-    ever, due = dict(log), 0
+    received, due = dict(log), 0
     for value, watch in log:
         write, who = writes.get(value), client(watch)
         if write is None or watch.precedes(write):
@@ -90,7 +90,7 @@ def _against_writes(
         seen.add(value)
         while due < len(acknowledged) and (earlier := acknowledged[due]).precedes(write):
             due += 1
-            if earlier.input not in ever:
+            if earlier.input not in received:
                 sentence = f"{who} never received the write of {format_model_value(earlier.input)}"
                 yield ValueAnomaly("missed change", sentence, (earlier, watch))
             elif earlier.input not in seen:

@@ -1,10 +1,10 @@
 """Checks the histories of Jepsen's Kafka workload, which Maelstrom uses too.
 
-`send`, `poll` and `txn` have a list of steps. `["send", log, message]` answers `["send", log, [offset, message]]`, and
-`["poll"]` answers `["poll", {log: [[offset, message], …]}]`. `assign` and `subscribe` choose the logs of a consumer.
+`send`, `poll` and `txn` take a list of steps. `["send", log, message]` returns `["send", log, [offset, message]]`, and
+`["poll"]` returns `["poll", {log: [[offset, message], …]}]`. `assign` and `subscribe` select a consumer's logs.
 
-A poll does not name its offset: a consumer continues after the last message that it received. This module follows each
-consumer, turns the steps into the operations of logs.py, and applies the rules of logs_in_parts.py.
+A poll has no explicit offset: a consumer continues after the last message that it received. This module tracks each
+consumer, converts the steps to the operations of logs.py, and applies the rules of logs_in_parts.py.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -59,24 +59,24 @@ class _Kafka:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        wrong = [ValueAnomaly("malformed answer", each.output, (each,)) for each in history if _is_misfit(each)]
-        if wrong:
-            return verdict(self.name, wrong, "")
+        anomalies = [ValueAnomaly("malformed answer", each.output, (each,)) for each in history if _is_misfit(each)]
+        if anomalies:
+            return verdict(self.name, anomalies, "")
         logs = _by_log(history)
-        wrong = [each for rule in _RULES for each in _in_each_log(rule, logs)]
+        anomalies = [each for rule in _RULES for each in _in_each_log(rule, logs)]
         unshown = _in_each_log(never_shown, logs)
         polls = [each for each in history if any(step[0] == "poll" for step in _steps(each))]
-        answered = sum(each.outcome == "ok" and not _is_unrecorded(each) for each in polls)
+        poll_count = sum(each.outcome == "ok" and not _is_unrecorded(each) for each in polls)
         messages = sum(len(entries(each)) for operations in logs.values() for each in filter(polled, operations))
         unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
-        if polls and _is_unrecorded(polls[-1]):  # the last polls may have had what all others lack
+        if polls and _is_unrecorded(polls[-1]):  # The unrecorded polls may have returned the missing messages.
             doubtful, why = [each.operations[0] for each in unshown], "the responses to the last polls are not recorded"
         else:
-            wrong += unshown
+            anomalies += unshown
             doubtful = [send for send in unpolled if polls and send.precedes(polls[-1])]
             why = "too few polls of their logs followed to prove them lost" if doubtful else "no poll followed them"
         rest = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
-        fine = f"{answered:,} polls with {messages:,} messages agree with the messages that were sent"
+        summary = f"{poll_count:,} polls with {messages:,} messages agree with the messages that were sent"
         unknown = "" if messages else "no poll returned a message, so the logs were not checked"
         if messages and doubtful:
             first = doubtful[0]
@@ -84,15 +84,15 @@ class _Kafka:
                 f"{rest}; one is {format_model_value(first.input)} in log {format_model_value(first.key)} "
                 f"(operation {first.index})"
             )
-        return verdict(self.name, wrong, f"{fine}; {rest}" if unpolled else fine, unknown=unknown)
+        return verdict(self.name, anomalies, f"{summary}; {rest}" if unpolled else summary, unknown=unknown)
 
 
 kafka: Checker = _Kafka()
-"""The checker of such histories."""
+"""Checks histories of Jepsen's Kafka workload."""
 
 
 def _by_log(history: History) -> dict[Value, list[Operation]]:
-    """The steps on each log, as sends and polls of logs.py that keep the number of their operation."""
+    """Group the steps by log, as the sends and polls of logs.py. Each keeps the index of its operation."""
     logs: dict[Value, list[Operation]] = {}
     consumers: dict[int, _Consumer] = {}
     first = _first_offsets(history)
@@ -134,9 +134,9 @@ class _Consumer:
             else:
                 self.positions = {}  # it may have received messages
 
-    def _poll(self, operation: Operation, found: dict[Value, Entries]) -> Iterator[Operation]:
-        for log in dict.fromkeys((*found, *self.logs)):
-            pairs = found.get(log) or ()
+    def _poll(self, operation: Operation, messages: dict[Value, Entries]) -> Iterator[Operation]:
+        for log in dict.fromkeys((*messages, *self.logs)):
+            pairs = messages.get(log) or ()
             start = self.positions.get(log, pairs[0][0] if pairs else self.first.get(log, 0))
             if pairs:
                 if log in self.may_rewind and pairs[0][0] == self.first[log]:
@@ -159,27 +159,27 @@ def _first_offsets(history: History) -> dict[Value, int]:
 
 
 def _steps(operation: Operation) -> Any:
-    """The steps as they were answered, else as they were requested. Other operations have none."""
+    """Return the steps of the response, or of the request if there is no response. Other operations have no steps."""
     if operation.f not in ("send", "poll", "txn"):
         return ()
     return (operation.output if operation.outcome == "ok" else None) or operation.input
 
 
 def _is_unrecorded(operation: Operation) -> bool:
-    """Whether a poll is ok but has no answer. Some releases of Maelstrom record their last polls so."""
+    """Return whether a poll is ok but has no result. Some Maelstrom releases record their final polls like this."""
     return operation.outcome == "ok" and ("poll",) in _steps(operation)
 
 
 def _is_misfit(operation: Operation) -> bool:
-    """Whether an answer is malformed, or has other steps than the request."""
+    """Return whether the response is malformed, or its steps differ from the request."""
     steps = _steps(operation)
     if operation.outcome != "ok" or not steps:
         return False
     if not _ANSWERED.fits(steps):
         return True
-    asked: Any = operation.input
-    answered = [(*step[:2], step[2][1]) if step[0] == "send" else step[:1] for step in steps]
-    return canonical(tuple(answered)) != canonical(tuple(step if step[0] == "send" else step[:1] for step in asked))
+    requested: Any = operation.input
+    returned = [(*step[:2], step[2][1]) if step[0] == "send" else step[:1] for step in steps]
+    return canonical(tuple(returned)) != canonical(tuple(step if step[0] == "send" else step[:1] for step in requested))
 
 
 def _in_each_log(
@@ -193,24 +193,24 @@ def _in_each_log(
 
 
 def _unpolled(operations: Sequence[Operation]) -> list[Operation]:
-    """The acknowledged sends whose message no poll has."""
-    shown = {canonical(message) for poll in filter(polled, operations) for _, message in entries(poll)}
+    """Return the acknowledged sends whose message no poll returned."""
+    received = {canonical(message) for poll in filter(polled, operations) for _, message in entries(poll)}
     sends = (each for each in operations if each.f == "send" and each.outcome == "ok")
-    return [send for send in sends if canonical(send.input) not in shown]
+    return [send for send in sends if canonical(send.input) not in received]
 
 
 def _lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Messages that a consumer skipped, and messages that nobody received although somebody received a later one."""
-    found = skipped(operations)
-    named = {canonical(each.value) for each in found}
+    """Find messages that a consumer skipped, or that were never polled although a later one was."""
+    anomalies = skipped(operations)
+    reported = {canonical(each.value) for each in anomalies}
     received = [(offset, operation) for operation, offset, _ in placed(operations) if operation.f == "poll"]
     if received:
         last, poll = max(received, key=lambda each: each[0])
         passed = [send for send in _unpolled(operations) if isinstance(send.output, int) and send.output < last]
-        found += [
-            ValueAnomaly("lost", send.input, (send, poll)) for send in passed if canonical(send.input) not in named
+        anomalies += [
+            ValueAnomaly("lost", send.input, (send, poll)) for send in passed if canonical(send.input) not in reported
         ]
-    return found
+    return anomalies
 
 
 def _uncommitted(operations: Sequence[Operation]) -> list[ValueAnomaly]:

@@ -38,7 +38,7 @@ SIGNATURES: Final = {
 
 
 def watches() -> Checker:
-    """The checker of change streams. It also judges the histories of Jepsen's watch test for etcd."""
+    """Return a checker for change streams. It also accepts the histories of Jepsen's watch test for etcd."""
     return _Watches()
 
 
@@ -61,34 +61,41 @@ class _Watches:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         operations = history.operations
-        wrong, received, unknown = (jepsen_watches.judge if jepsen_watches.fits(operations) else _judge)(operations)
+        anomalies, received, unknown = (jepsen_watches.judge if jepsen_watches.fits(operations) else _judge)(operations)
         changes = "1 change was" if received == 1 else f"{received:,} changes were"
-        fine = f"{changes} delivered once, in order and without a gap"
-        found = verdict(self.name, wrong, fine, unknown=unknown or ("" if received else "no change was delivered"))
-        if not wrong:
-            return found
-        places = ", ".join(str(each.index) for each in wrong[0].operations)
-        several = "s" * (len(wrong[0].operations) > 1)
-        more = f", and {len(wrong) - 1:,} more" if len(wrong) > 1 else ""
+        summary = f"{changes} delivered once, in order and without a gap"
+        result = verdict(
+            self.name, anomalies, summary, unknown=unknown or ("" if received else "no change was delivered")
+        )
+        if not anomalies:
+            return result
+        indexes = ", ".join(str(each.index) for each in anomalies[0].operations)
+        several = "s" * (len(anomalies[0].operations) > 1)
+        more = f", and {len(anomalies) - 1:,} more" if len(anomalies) > 1 else ""
         return replace(
-            found, reason=f"{anomaly_name(wrong[0].anomaly)}: {wrong[0].value} (operation{several} {places}){more}"
+            result,
+            reason=f"{anomaly_name(anomalies[0].anomaly)}: {anomalies[0].value} (operation{several} {indexes}){more}",
         )
 
 
 def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
-    """The findings, the number of changes that were delivered, and why the history may prove too little."""
-    if odd := next((each for each in operations if not _well_formed(each)), None):
-        return [], 0, f"operation {odd.index} ({odd.f}) does not match the format in docs/reference/models.md"
+    """Return the anomalies, the number of delivered changes, and the reason if the check is inconclusive."""
+    if malformed := next((each for each in operations if not _well_formed(each)), None):
+        return (
+            [],
+            0,
+            f"operation {malformed.index} ({malformed.f}) does not match the format in docs/reference/models.md",
+        )
     values = [(each.key, each.input) for each in operations if each.f == "put"]
     if len(set(values)) < len(values):
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
     reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
     log = _Log(operations, reads)
-    wrong = [*log.conflicts, *log.out_of_time(), *(finding for read in reads for finding in log.judge(read))]
+    anomalies = [*log.conflicts, *log.out_of_time(), *(finding for read in reads for finding in log.judge(read))]
     drains = {jepsen_watches.client(each): each.outcome for each in operations if each.f == "drain"}
     unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
-    wrong.sort(key=lambda finding: max(each.call for each in finding.operations))
-    return wrong, sum(len(_changes(read)) for read in reads), unknown
+    anomalies.sort(key=lambda finding: max(each.call for each in finding.operations))
+    return anomalies, sum(len(_changes(read)) for read in reads), unknown
 
 
 class _Log:
@@ -114,14 +121,16 @@ class _Log:
         self._revisions = sorted(self._known)
 
     def judge(self, read: Operation) -> Iterator[ValueAnomaly]:
-        """What is wrong with the answer to one read."""
+        """Yield the anomalies in one read's response."""
         start, changes, who = read.input, _changes(read), jepsen_watches.client(read)
         assert isinstance(start, int)
         if isinstance(read.output, int):
             allowed = (each.input for each in self._compactions if not read.precedes(each))
-            kept = max((revision for revision in allowed if isinstance(revision, int)), default=start)
-            later = self._revisions[bisect_right(self._revisions, kept) : bisect_left(self._revisions, read.output)]
-            falsely_compacted = [start] if kept <= start else later[:1]
+            first_retained = max((revision for revision in allowed if isinstance(revision, int)), default=start)
+            later = self._revisions[
+                bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, read.output)
+            ]
+            falsely_compacted = [start] if first_retained <= start else later[:1]
             for revision in falsely_compacted:
                 yield ValueAnomaly(
                     "false compaction", f"{who} was told that revision {revision} was compacted", (read,)
@@ -144,21 +153,21 @@ class _Log:
                 yield ValueAnomaly("missed change", f"{who} was never told that {change}", (witness, read))
 
     def out_of_time(self) -> Iterator[ValueAnomaly]:
-        """Changes with a higher revision than one that was requested only after they were acknowledged."""
+        """Find changes that were acknowledged before a change with a lower revision was requested."""
         latest: tuple[Change, Operation] | None = None
         for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
             if latest is not None and writer.precedes(latest[1]):
                 yield ValueAnomaly("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))
-            certain = change.value is not None or writer.outcome == "ok"  # which delete it was is a guess otherwise
+            certain = change.value is not None or writer.outcome == "ok"  # Otherwise the delete was only guessed.
             if certain and (latest is None or writer.call > latest[1].call):
                 latest = change, writer
 
     def _writer(self, change: Change) -> Operation | None:
-        """The operation that made a change whose revision no writer was told. A delete explains only one change."""
+        """Return the write behind a change with an unacknowledged revision, if any. A delete matches only once."""
         if change.value is not None:
             return self._puts.get((change.key, change.value))
-        place = next((place for place, each in enumerate(self._unanswered) if each.key == change.key), None)
-        return None if place is None else self._unanswered.pop(place)
+        index = next((index for index, each in enumerate(self._unanswered) if each.key == change.key), None)
+        return None if index is None else self._unanswered.pop(index)
 
     def _add(self, change: Change, witness: Operation, writer: Operation | None) -> None:
         self._seen.add(change)
