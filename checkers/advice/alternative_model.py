@@ -28,23 +28,23 @@ from ..verdict import Evidence, Validity, Verdict
 
 SECONDS: Final = 10.0
 MOST: Final = 4
-"""How long another model may be looked at, and how many."""
+"""The time limit for checking one alternative model, and the maximum number of initial values to try."""
 
 LOOK: Final = 0.1
-"""Seconds for a few operations."""
+"""The time limit, in seconds, for rechecking a counterexample under another model."""
 
 NEIGHBOURS: Final = {
     "mutex": ("mutex:anybody", "reentrant-mutex"),
     "queue": ("unordered-queue",),
 }
-"""Models that allow more, of which the operations do not tell whether they were meant."""
+"""More permissive models that cannot be distinguished by their operation names."""
 
 
 def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budget) -> str | None:
-    """The name of a model that differs in what nobody recorded, and by which the history is linearizable.
+    """Return the name of a model with different assumptions under which the history is linearizable.
 
-    `verdict` is the one by `model`: for `register` the answer may be `register:0`. None if it is not invalid, or where
-    none of the models tried makes it valid. The history is the one that was loaded, not yet in the model's words.
+    For example, `register:0` may accept a history that `register` rejects. `verdict` is the result under `model`, and
+    `history` must not be adapted yet. Return None if the verdict has no counterexample or no alternative is valid.
     """
     if verdict.validity is not Validity.INVALID or not verdict.evidence:
         return None
@@ -63,13 +63,16 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
 
 
 def _accepts(model: Model, history: History, budget: Budget) -> bool:
-    """The verdict alone: nobody asks what would be wrong by a model that was only tried."""
+    """Return whether the history is linearizable under the model, without computing a counterexample."""
     adapted = model.adapt(model, history)
     return next(stages(linearizable(adapted.model), adapted.history, budget)).validity is Validity.VALID
 
 
 def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
-    """In `kv:5` a delete restores the 5, which would excuse a lost delete. Only 0 and its like stand for nothing."""
+    """Yield a variant in which a delete removes the value, if the history needs one.
+
+    In `kv:5` a delete restores the 5, which would hide a lost delete. Only defaults such as 0 can mean "missing".
+    """
     kind, _, text = model.name.partition(":")
     if kind in OF_VALUES and "delete" in functions(history):
         first = to_value(msgspec.json.decode(text))
@@ -78,7 +81,7 @@ def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
 
 
 def _is_after_a_write(history: History, evidence: Evidence) -> bool:
-    """Whether the key certainly had a value during all of the evidence, so that its first value cannot matter."""
+    """Return whether the key was written before the counterexample began, so that its initial value is irrelevant."""
     if "delete" in functions(history):
         return False
     earlier = on_keys(history, [evidence.key]).get(evidence.key, ())
@@ -87,12 +90,12 @@ def _is_after_a_write(history: History, evidence: Evidence) -> bool:
 
 
 def _proves(evidence: Evidence, other: Model) -> bool:
-    """Whether the evidence stands by a model with another first value or with overdraft, whose hints are the same."""
+    """Return whether the counterexample is also invalid under `other`, a model with the same hints."""
     return decide(other, evidence.constraints, Budget(seconds=LOOK)).validity is Validity.INVALID
 
 
 def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
-    """The names of the models to try."""
+    """Return the names of the alternative models to try."""
     kind = model.name.partition(":")[0]
     if kind in NEIGHBOURS:
         return [name for name in NEIGHBOURS[kind] if name != model.name]
@@ -105,23 +108,23 @@ def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
 
 
 def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
-    """What the object may have held at first, if that explains what was found on it."""
-    answered = [each for each in evidence.operations if each.outcome == "ok"]
+    """Yield candidate initial values: the values that the counterexample's operations observed."""
+    completed = [each for each in evidence.operations if each.outcome == "ok"]
     if kind == "counter":
         yield from _sums(evidence.operations)
     elif kind == "versioned":
-        yield from (each.output[0] for each in answered if isinstance(each.output, tuple) and each.output[1:] == (0,))
+        yield from (each.output[0] for each in completed if isinstance(each.output, tuple) and each.output[1:] == (0,))
     elif model.access is None:
-        yield from (each.output for each in answered if each.f in ("get", "read"))
+        yield from (each.output for each in completed if each.f in ("get", "read"))
     else:
-        for each in answered:
+        for each in completed:
             value = model.access(each).reads
             if value is not ANY:
                 yield each.output if each.f == "read" else each.input[0]  # type: ignore[index]  # a pair
 
 
 def _sums(operations: Sequence[Operation]) -> Iterator[int]:
-    """What was read before anything was changed. (Some first sum explains any later read: that would say nothing.)"""
+    """Yield the sums read before any update. Later reads are ignored, because some initial sum explains any of them."""
     changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail"]
     for each in operations:
         if each.f == "read" and type(each.output) is int and all(each.precedes(change) for change in changes):

@@ -17,10 +17,10 @@ from ..models.values import all_canonical, canonical, format_model_value
 DOUBTFUL: Final = (
     r"(?i)time[d -]*out|deadline|reset by peer|broken pipe|unexpected eof|connection (was )?(closed|lost|aborted)"
 )
-"""What an error says when nobody knows whether the operation took effect."""
+"""Matches errors that leave it unknown whether the operation took effect."""
 
 NOTHING_SENT: Final = ("no connection: ", "no connection to ")
-"""How an error begins that came before anything was asked, whatever the rest of it says."""
+"""Prefixes of errors that occur before a request is sent. They take precedence over `DOUBTFUL`."""
 
 READS: Final = ("read", "get")
 """Operations that have no effect."""
@@ -28,42 +28,44 @@ READS: Final = ("read", "get")
 OK, FAIL = OUTCOMES.index("ok"), OUTCOMES.index("fail")
 
 REUSED: Final = 0.1
-"""Which part of the writes may write a value that was written before, without a warning."""
+"""The fraction of writes that may repeat an earlier value without a warning."""
 
 LOOKED_AT: Final = 100_000
-"""In how many operations such are looked for."""
+"""The number of leading operations that are checked for repeated values and decreasing timestamps."""
 
 MANY: Final = 3
 ALIKE: Final = 0.98
 LONG: Final = 10
-"""How many failures have to take how much of the same time, and that how many times as long as half of the answers."""
+"""A timeout is suspected if `MANY` failures took at least `ALIKE` times as long as the slowest failure, and that one
+took at least `LONG` times as long as the median successful operation.
+"""
 
 
 def lints(history: History, *, understood: bool = False) -> tuple[str, ...]:
-    """One sentence for each sign of misuse, with the first operation that shows it.
+    """Return a warning for each sign of a faulty recording.
 
-    `understood` says that whoever recorded it knows what each error means: what failed has certainly not happened.
+    If `understood`, the recorder is trusted to classify errors, so failures that look like timeouts are not reported.
     """
-    left_out = [*_OF_ERRORS] if understood else []
-    if history.reading is not None and history.reading.is_for_own_model:  # its clients may keep their processes
-        left_out.append(overlapping_processes)
-    return tuple(text for lint in _LINTS if lint not in left_out for text in lint(history.outline))
+    skipped_lints = [*_OF_ERRORS] if understood else []
+    if history.reading is not None and history.reading.is_for_own_model:  # Its clients may reuse process numbers.
+        skipped_lints.append(overlapping_processes)
+    return tuple(text for lint in _LINTS if lint not in skipped_lints for text in lint(history.outline))
 
 
 def timeouts_that_failed(columns: Columns) -> Iterator[str]:
-    """`fail` means "certainly not"; a timeout means "unknown". Of a read it does not matter."""
+    """Warn about timeouts recorded as `fail`, which means "had no effect". Reads are exempt."""
     doubtful = _doubtful(columns)
     if not doubtful:
         return
     reads = _reads(columns)
     ends = zip(columns.outcome, columns.error, columns.f, strict=True)
-    found = [
+    suspect_rows = [
         row for row, (outcome, error, f) in enumerate(ends) if outcome == FAIL and error in doubtful and f not in reads
     ]
-    if found:
+    if suspect_rows:
         yield (
-            f"{_counted(len(found), 'operation')} failed with an indeterminate error (first: operation "
-            f"{found[0]}, {format_model_value(columns.values[columns.error[found[0]]])}); "
+            f"{_counted(len(suspect_rows), 'operation')} failed with an indeterminate error (first: operation "
+            f"{suspect_rows[0]}, {format_model_value(columns.values[columns.error[suspect_rows[0]]])}); "
             "record such operations as info, unless "
             "the system guarantees that they had no effect"
         )
@@ -74,60 +76,62 @@ def _reads(columns: Columns) -> set[int]:
 
 
 def _doubtful(columns: Columns) -> set[int]:
-    said = {each: str(columns.values[each] or "") for each in distinct(columns.error)}
-    return {each for each, text in said.items() if re.search(DOUBTFUL, text) and not text.startswith(NOTHING_SENT)}
+    messages = {each: str(columns.values[each] or "") for each in distinct(columns.error)}
+    return {each for each, text in messages.items() if re.search(DOUBTFUL, text) and not text.startswith(NOTHING_SENT)}
 
 
 def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
-    """Other failures that took the same, long time have run into a deadline, whatever their error says.
+    """Warn about failures with nearly the same long duration, which suggests a timeout despite the error message.
 
-    Of a read it does not matter, nor of a request that was never sent.
+    Reads and requests that were never sent are exempt.
     """
     if FAIL not in columns.outcomes:
         return
     doubtful, reads = _doubtful(columns), _reads(columns)
     rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
-    took: dict[int, list[int]] = {OK: [], FAIL: []}
+    durations: dict[int, list[int]] = {OK: [], FAIL: []}
     for f, outcome, error, invoked, completed in rows:
         is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(NOTHING_SENT))
-        if outcome in took and error not in doubtful and completed != NO_TIME and not is_harmless:
-            took[outcome].append(completed - invoked)
-    longest = max(took[FAIL], default=0)
-    at_the_end = sum(duration >= ALIKE * longest for duration in took[FAIL])
-    if at_the_end < MANY:
+        if outcome in durations and error not in doubtful and completed != NO_TIME and not is_harmless:
+            durations[outcome].append(completed - invoked)
+    longest = max(durations[FAIL], default=0)
+    timeout_count = sum(duration >= ALIKE * longest for duration in durations[FAIL])
+    if timeout_count < MANY:
         return
-    from statistics import median  # which loads much that no other history needs
+    from statistics import median  # Slow to import, and rarely needed.
 
-    if longest and longest >= LONG * median(took[OK] or [0]):
+    if longest and longest >= LONG * median(durations[OK] or [0]):
         yield (
-            f"{at_the_end} operations failed after {longest / 1000000000.0:.3g} s, probably by timeout; operations "
+            f"{timeout_count} operations failed after {longest / 1000000000.0:.3g} s, probably by timeout; operations "
             "that time out may have taken effect, so record them as info"
         )
 
 
 def failures_that_were_seen(columns: Columns) -> Iterator[str]:
-    """What a refused operation would have written was found: the system, or who recorded it, did not tell the truth."""
+    """Warn about reads of a value that only failed operations wrote. The system or the recorder is wrong."""
     if FAIL not in columns.outcomes or columns.functions.isdisjoint(("write", "cas")):
         return
     numbers: dict[Hashable, int] = {}
-    same = [numbers.setdefault(canonical(value), len(numbers)) for value in columns.values]
+    canonical_ids = [numbers.setdefault(canonical(value), len(numbers)) for value in columns.values]
     names = {each: columns.values[each] for each in distinct(columns.f)}
-    refused: dict[tuple[int, int], int] = {}
+    failed_rows: dict[tuple[int, int], int] = {}
     written: set[tuple[int, int]] = set()
-    found: set[tuple[int, int]] = set()
+    observed: set[tuple[int, int]] = set()
     rows = zip(columns.f, columns.outcome, columns.key, columns.input, columns.output, strict=True)
-    for row, (f, outcome, key, given, output) in enumerate(rows):
+    for row, (f, outcome, key, input_id, output) in enumerate(rows):
         if names[f] == "read" and outcome == OK:
-            found.add((same[key], same[output]))
-        value = _written(names[f], columns.values[given])
+            observed.add((canonical_ids[key], canonical_ids[output]))
+        value = _written(names[f], columns.values[input_id])
         if value is ANY:
             continue
-        place = same[key], numbers.setdefault(canonical(value), len(numbers))
+        key_and_value = canonical_ids[key], numbers.setdefault(canonical(value), len(numbers))
         if outcome == FAIL:
-            refused.setdefault(place, row)
+            failed_rows.setdefault(key_and_value, row)
         else:
-            written.add(place)
-    visible = [row for place, row in refused.items() if place in found and place not in written]
+            written.add(key_and_value)
+    visible = [
+        row for key_and_value, row in failed_rows.items() if key_and_value in observed and key_and_value not in written
+    ]
     if visible:
         yield (
             f"{_counted(len(visible), 'operation')} failed, but {'their' if len(visible) > 1 else 'its'} effect was "
@@ -136,15 +140,15 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
         )
 
 
-def _written(f: Value, given: Value) -> "Value | Anything":
-    """The value that an operation on a register would write; ANY of others."""
+def _written(f: Value, argument: Value) -> "Value | Anything":
+    """Return the value that a `write` or `cas` would write, or ANY for other operations."""
     if f == "write":
-        return given
-    return given[1] if f == "cas" and isinstance(given, tuple) and len(given) == 2 else ANY
+        return argument
+    return argument[1] if f == "cas" and isinstance(argument, tuple) and len(argument) == 2 else ANY
 
 
 def nothing_acknowledged(columns: Columns) -> Iterator[str]:
-    """A history in which nothing was ok proves nothing."""
+    """Warn if no operation succeeded."""
     if len(columns) and OK not in columns.outcomes:
         errors = (columns.values[number] for number in reversed(columns.error))
         last_error = next(filter(None, errors), None)
@@ -153,28 +157,28 @@ def nothing_acknowledged(columns: Columns) -> Iterator[str]:
 
 
 def values_reused(columns: Columns) -> Iterator[str]:
-    """Unique values make verdicts fast and evidence short."""
+    """Warn about repeated values, because unique values make checks faster and counterexamples shorter."""
     names = {"write", "put", "enqueue", "append", *(["add"] if _adds_elements(columns) else [])}
     mutators = {each for each in distinct(columns.f) if columns.values[each] in names}
     rows = rows_with(columns.f[:LOOKED_AT], mutators)
-    given = take_rows(columns.input, rows)
-    of_rows, first = kinds(given)
-    written = all_canonical([columns.values[number] for number in take_rows(given, first)])
-    if len({*written}) < len(written):  # a value has several numbers
+    input_ids = take_rows(columns.input, rows)
+    of_rows, first = kinds(input_ids)
+    written = all_canonical([columns.values[number] for number in take_rows(input_ids, first)])
+    if len({*written}) < len(written):  # Equal values have different ids.
         numbers = {value: number for number, value in enumerate(written)}
-        given = take_rows(array("i", map(numbers.__getitem__, written)), of_rows)
+        input_ids = take_rows(array("i", map(numbers.__getitem__, written)), of_rows)
     elif len(written) == len(rows):
         return
-    total, again = len(rows), len(rows) - len(kinds(take_rows(columns.key, rows), given)[1])
-    if again > REUSED * total:
+    total, repeat_count = len(rows), len(rows) - len(kinds(take_rows(columns.key, rows), input_ids)[1])
+    if repeat_count > REUSED * total:
         yield (
-            f"{again} of {total} writes repeat an earlier value; unique values make checks "
+            f"{repeat_count} of {total} writes repeat an earlier value; unique values make checks "
             "faster and more likely to find violations"
         )
 
 
 def _adds_elements(columns: Columns) -> bool:
-    """Whether what is added are elements of a set, and no numbers to a sum."""
+    """Return whether `add` inserts set elements, as opposed to incrementing a counter."""
     if "add" not in columns.functions:
         return False
     lists = {number for number, value in enumerate(columns.values) if type(value) is tuple}
@@ -183,7 +187,7 @@ def _adds_elements(columns: Columns) -> bool:
 
 
 def overlapping_processes(columns: Columns) -> Iterator[str]:
-    """A process does one operation at a time, and none after one whose outcome is unknown, but with locks."""
+    """Warn if a process overlaps its own operations or continues after an unknown outcome. Locks are exempt."""
     if all(map(is_of_lock, columns.functions)):
         return
     row = first_overlap(columns.process, columns.call, columns.return_)
@@ -199,28 +203,28 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
 
 
 def clock_backwards(columns: Columns) -> Iterator[str]:
-    """Times that contradict the order of events are of no use, and may mean that events were merged wrongly."""
+    """Warn if timestamps contradict the event order, which may mean that logs were merged incorrectly."""
     events = columns.call, columns.invoked, columns.return_, columns.completed
     times = [] if times_rise(*(column[:LOOKED_AT] for column in events)) else _times(columns)
-    place = next((place for place, (time, then) in enumerate(pairwise(times), 1) if then < time), None)
-    if place is None:
+    index = next((index for index, (time, next_time) in enumerate(pairwise(times), 1) if next_time < time), None)
+    if index is None:
         return
-    both = list(islice(zip(columns.call, columns.return_, strict=True), LOOKED_AT))
-    ranks = sorted({rank for each in both for rank in each} - {NEVER})
-    row = next(row for row, (call, end) in enumerate(both) if ranks[place] in (call, end))
+    intervals = list(islice(zip(columns.call, columns.return_, strict=True), LOOKED_AT))
+    ranks = sorted({rank for each in intervals for rank in each} - {NEVER})
+    row = next(row for row, (call, end) in enumerate(intervals) if ranks[index] in (call, end))
     yield (
-        f"the clock went back by {(times[place - 1] - times[place]) / 1e6:.3g} ms at operation {row}; the checker "
+        f"the clock went back by {(times[index - 1] - times[index]) / 1e6:.3g} ms at operation {row}; the checker "
         "uses event order, not timestamps, so make sure that events are listed in the order they happened"
     )
 
 
 def _times(columns: Columns) -> list[int]:
-    """The times of calls and returns, in the order of events, of the first operations."""
+    """Return the call and return timestamps of the first `LOOKED_AT` operations, in event order."""
     rows = slice(LOOKED_AT)
-    at = dict(zip(columns.call[rows], columns.invoked[rows], strict=True))
-    at |= zip(columns.return_[rows], columns.completed[rows], strict=True)
-    at.pop(NEVER, None)
-    return [*map(at.__getitem__, sorted(at))]
+    time_by_position = dict(zip(columns.call[rows], columns.invoked[rows], strict=True))
+    time_by_position |= zip(columns.return_[rows], columns.completed[rows], strict=True)
+    time_by_position.pop(NEVER, None)
+    return [*map(time_by_position.__getitem__, sorted(time_by_position))]
 
 
 _LINTS: Final[tuple[Callable[[Columns], Iterator[str]], ...]] = (
