@@ -1,4 +1,4 @@
-"""Is a history linearizable? Validation, partitions and budgets around the search."""
+"""The entry points of the checker: input validation, partitioning and search budgets."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from .partials import LongestPartials, Node
 from .result import CheckResult, Statistics
 from .search import Budget, SearchResult, search
 
-# With several partitions, each is first searched for a number of steps in proportion to its operations, then those
-# undecided for so many times more, and so on: a hard partition does not hide that another one is clearly illegal. A
-# linearizable partition is typically decided within the first look; the factor bounds the work that is done again.
+# Partitions are searched in rounds, so that a hard one does not hide a clearly illegal one. The first round allows
+# _FIRST_LOOK steps per operation, which typically decides a linearizable partition. Each further round multiplies the
+# limit by _NEXT_LOOK, which bounds the repeated work.
 _FIRST_LOOK = 16
 _NEXT_LOOK = 8
 
@@ -29,12 +29,13 @@ def check_operations(
     max_steps: int | None = None,
     max_configurations: int | None = None,
 ) -> CheckResult:
-    """Whether a history of operations is linearizable; UNKNOWN, with its `reason`, if a limit was reached first.
+    """Check whether a history of operations is linearizable. Return UNKNOWN with a `reason` if a limit is reached.
 
-    `timeout` is in seconds of wall-clock time, looked at before each call of the model's step, and by steps that take a
-    StepContext; 0 is no limit, as in Porcupine. `max_steps` limits these calls. `max_configurations` limits memory: the
-    configurations remembered at once, with their states.
-    Raises HistoryError for a malformed history; whatever the model raises is passed on.
+    `timeout` is in wall-clock seconds, and 0 means no limit, as in Porcupine. It is checked before each call of the
+    model's step, and by steps that take a StepContext. `max_steps` limits these calls. `max_configurations` limits
+    memory: the number of configurations, with their states, that are cached at once.
+
+    Raise HistoryError for a malformed history. Exceptions from the model propagate.
     """
     limits = _limits(timeout, max_steps, max_configurations)
     return _check(model, _partition_operations(model, history), limits).result()
@@ -48,7 +49,7 @@ def check_events(
     max_steps: int | None = None,
     max_configurations: int | None = None,
 ) -> CheckResult:
-    """Whether a history of events is linearizable; else as `check_operations`."""
+    """Like `check_operations`, for a history of events."""
     limits = _limits(timeout, max_steps, max_configurations)
     return _check(model, _partition_events(model, history), limits).result()
 
@@ -62,9 +63,9 @@ def check_operations_verbose(
     max_configurations: int | None = None,
     all_partitions: bool = False,
 ) -> tuple[CheckResult, LinearizationInfo]:
-    """As `check_operations`, and gives the longest partial linearizations too, to see what went wrong.
+    """Like `check_operations`, but also return the longest partial linearizations for diagnosis.
 
-    The check ends with the first illegal partition, unless `all_partitions` is set.
+    The check stops at the first illegal partition, unless `all_partitions` is set.
     """
     limits = _limits(timeout, max_steps, max_configurations)
     check = _check(model, _partition_operations(model, history), limits, verbose=True, all_partitions=all_partitions)
@@ -80,7 +81,7 @@ def check_events_verbose(
     max_configurations: int | None = None,
     all_partitions: bool = False,
 ) -> tuple[CheckResult, LinearizationInfo]:
-    """As `check_operations_verbose`, for a history of events."""
+    """Like `check_operations_verbose`, for a history of events."""
     limits = _limits(timeout, max_steps, max_configurations)
     check = _check(model, _partition_events(model, history), limits, verbose=True, all_partitions=all_partitions)
     return check.result(), check.info()
@@ -130,14 +131,14 @@ def _require_model(model: Model) -> None:
         raise TypeError(f"a {type(model).__name__} is not a Model (a NondeterministicModel has to_model() for this)")
 
 
-def _require_complete(given: int, total: int, what: str) -> None:
-    if given != total:
-        raise ValueError(f"the model's partitions hold {given} {what}, the history holds {total}")
+def _require_complete(partitioned: int, total: int, noun: str) -> None:
+    if partitioned != total:
+        raise ValueError(f"the model's partitions hold {partitioned} {noun}, the history holds {total}")
 
 
 @dataclass
 class _Check:
-    """A check as far as it got: what each partition's last search gave, and which limit was reached first, where."""
+    """The progress of a check: each partition's latest search, and in `spent` the first (limit, partition) reached."""
 
     partitions: list[list[Operation]]
     searches: list[SearchResult | None]
@@ -159,7 +160,6 @@ class _Check:
         return CheckResult("Unknown", reason, self.statistics())
 
     def info(self) -> LinearizationInfo:
-        """What a verbose check tells."""
         partitions = [
             Partition(operations, None if search is None else _RESULTS[search.linearizable], ends)
             for operations, search, ends in zip(self.partitions, self.searches, self.ends, strict=True)
@@ -167,7 +167,6 @@ class _Check:
         return LinearizationInfo(partitions, self.result().reason, self.statistics())
 
     def statistics(self) -> Statistics:
-        """How much work it was."""
         illegal = (index for index, search in enumerate(self.searches) if search and search.linearizable is False)
         partition = next(illegal, None if self.spent is None else self.spent[1])
         searches = [search for index, search in enumerate(self.searches) if search and partition in (None, index)]
@@ -182,33 +181,33 @@ def _check(
     model: Model, partitions: list[list[Operation]], limits: Budget, verbose: bool = False, all_partitions: bool = False
 ) -> _Check:
     check = _Check(partitions, [None] * len(partitions), [[] for _ in partitions])
-    undecided, look = list(range(len(partitions))), _FIRST_LOOK
+    undecided, steps_per_operation = list(range(len(partitions))), _FIRST_LOOK
     while undecided:
         unfinished = []
         for index in undecided:
-            enough = inf if len(undecided) == 1 else look * (len(partitions[index]) + 1)
+            round_limit = inf if len(undecided) == 1 else steps_per_operation * (len(partitions[index]) + 1)
             steps_left = limits.steps - check.steps
-            budget = replace(limits, steps=min(enough, steps_left))
-            found = _search_partition(check, model, index, budget, verbose)
-            if found.linearizable is False and not all_partitions:
+            budget = replace(limits, steps=min(round_limit, steps_left))
+            result = _search_partition(check, model, index, budget, verbose)
+            if result.linearizable is False and not all_partitions:
                 return check
-            if found.spent == "timeout" or (found.spent == "steps" and steps_left <= enough):
-                check.spent = check.spent or (found.spent, index)
+            if result.spent == "timeout" or (result.spent == "steps" and steps_left <= round_limit):
+                check.spent = check.spent or (result.spent, index)
                 return check
-            if found.spent == "steps":
+            if result.spent == "steps":
                 unfinished.append(index)
-            elif found.spent == "configurations":
-                check.spent = check.spent or (found.spent, index)
-        undecided, look = unfinished, look * _NEXT_LOOK
+            elif result.spent == "configurations":
+                check.spent = check.spent or (result.spent, index)
+        undecided, steps_per_operation = unfinished, steps_per_operation * _NEXT_LOOK
     return check
 
 
 def _search_partition(check: _Check, model: Model, index: int, budget: Budget, verbose: bool) -> SearchResult:
     partials = LongestPartials() if verbose else None
-    found = search(model, check.partitions[index], budget, partials)
-    check.searches[index] = found
-    check.steps += found.steps
-    check.configurations = max(check.configurations, found.configurations)
+    result = search(model, check.partitions[index], budget, partials)
+    check.searches[index] = result
+    check.steps += result.steps
+    check.configurations = max(check.configurations, result.configurations)
     if partials is not None:
-        check.ends[index] = partials.witness() if found.linearizable else partials.ends()
-    return found
+        check.ends[index] = partials.witness() if result.linearizable else partials.ends()
+    return result

@@ -13,11 +13,11 @@ _NONE_USED = (0,)
 
 
 def remember(model: Model) -> Add:
-    """A function `add(returned, open_mask, used, state)` that remembers a configuration and says whether it is news.
+    """Return a function `add(returned, open_mask, used, state)` that caches a configuration and returns if it is new.
 
-    A configuration is how many returns have been passed, which of the operations open there are linearized, which
-    pending operations were used, and the state. It is no news when one was seen that differs only in having used
-    fewer pending operations: whatever follows here could follow there.
+    A configuration consists of the number of returns passed, the open operations that are linearized, the pending
+    operations used, and the state. It is not new if a cached one is equal apart from using a subset of its pending
+    operations, because that one has at least the same continuations.
     """
     if model.equal is None and model.hash is None:
         return _remember_by_key()
@@ -51,12 +51,12 @@ def _remember_by_comparison(equal: Callable[[Any, Any], bool], hash_of: Callable
 
     def add(returned: int, open_mask: int, used: int, state: Any) -> bool:
         bucket = seen.setdefault((returned, open_mask, hash_of(state)), [])
-        for place, (other, before) in enumerate(bucket):
+        for index, (other, before) in enumerate(bucket):
             if equal(other, state):
                 after = _with(before, used)
                 if after is None:
                     return False
-                bucket[place] = other, after
+                bucket[index] = other, after
                 return True
         bucket.append((state, (used,) if used else _NONE_USED))
         return True
@@ -65,7 +65,7 @@ def _remember_by_comparison(equal: Callable[[Any, Any], bool], hash_of: Callable
 
 
 def _with(before: tuple[int, ...], used: int) -> tuple[int, ...] | None:
-    """The sets of used pending operations with this one added and its supersets gone; None if it has a subset."""
+    """Add the mask `used` and drop its supersets. Return None if `before` already contains a subset of it."""
     for other in before:
         if other & used == other:
             return None

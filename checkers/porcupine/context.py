@@ -13,9 +13,9 @@ class StepTimeout(Exception):  # noqa: N818 (named as users of the standard libr
 
 @dataclass(frozen=True, slots=True)
 class StepContext:
-    """Given to a model's `step_context`, so that a long step can end when the check's timeout does.
+    """Passed to a model's `step_context`, so that a slow step can stop at the check's timeout.
 
-    What a step returns after that is not looked at.
+    A result that is returned after the deadline is ignored.
     """
 
     deadline: float | None = None
@@ -24,7 +24,7 @@ class StepContext:
 
     @property
     def remaining(self) -> float | None:
-        """The seconds that are left, 0 when time is up, None without a limit: a timeout for what the step waits for."""
+        """The remaining seconds (at least 0), or None without a limit. Use it as the timeout of blocking calls."""
         return None if self.deadline is None else max(0.0, self.deadline - self.clock())
 
     @property
@@ -33,6 +33,6 @@ class StepContext:
         return self.deadline is not None and self.clock() >= self.deadline
 
     def check(self) -> None:
-        """End the step here if time is up."""
+        """Raise StepTimeout if the deadline has passed."""
         if self.expired:
             raise StepTimeout

@@ -57,10 +57,9 @@ class HistoryError(ValueError):
 
 
 def program_order(operations: Sequence[Operation]) -> list[int]:
-    """The positions of the operations in the order of their calls; those of one client in the order it issued them.
+    """Return the operations' positions in call order, which preserves each client's issue order.
 
-    An operation that returns at the instant at which another one is called comes first; two operations of one client
-    that begin and end at the same instant keep the order in which they are given.
+    Ties are broken by return time, and then by position in the input.
     """
 
     def interval(index: int) -> tuple[int, float, int]:
@@ -101,10 +100,10 @@ def _malformed(operation: Operation) -> str | None:
 
 
 def operations_of(events: Sequence[Event], times: dict[tuple[int, EventKind], int] | None = None) -> list[Operation]:
-    """The operations of a sequence of events, in the order of their calls; the time of an event is its position.
+    """Convert events to operations in call order, using each event's position as its time.
 
-    `times` gives other times, by id and kind. Raises HistoryError for a reused id, a return without a call or by
-    another client, a client that overlaps itself, or a client that goes on after a pending operation.
+    `times` overrides the times, by id and kind. Raise HistoryError for a reused id, a return without a call or by
+    another client, and a client that overlaps its own operations or continues after a pending one.
     """
     calls: dict[int, tuple[int, Event]] = {}
     returns: dict[int, tuple[int, Event]] = {}
@@ -122,9 +121,9 @@ def operations_of(events: Sequence[Event], times: dict[tuple[int, EventKind], in
             del open_by_client[event.client_id]
     operations = []
     for key, (time, call) in calls.items():
-        end, answer = returns.get(key, (None, call))
-        output = None if end is None else answer.value
-        metadata = call.metadata if answer.metadata is None else answer.metadata
+        end, response = returns.get(key, (None, call))
+        output = None if end is None else response.value
+        metadata = call.metadata if response.metadata is None else response.metadata
         operations.append(Operation(call.client_id, call.value, time, output, end, metadata))
     return operations
 

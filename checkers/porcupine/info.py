@@ -44,9 +44,9 @@ class Annotation:
 
 @dataclass(frozen=True, slots=True)
 class Partition:
-    """One partition: its operations, what the check found, and the ends of its longest partial linearizations.
+    """A partition's operations, its result, and the last nodes of its longest partial linearizations.
 
-    `result` is UNKNOWN for a partition whose search was given up, and None for one that was not searched at all.
+    `result` is UNKNOWN if the search was abandoned, and None if the partition was never searched.
     """
 
     operations: Sequence[Operation]
@@ -56,7 +56,7 @@ class Partition:
 
 @dataclass
 class LinearizationInfo:
-    """What a verbose check found; `reason` says why the result is UNKNOWN, and is None otherwise."""
+    """The details of a verbose check. `reason` explains an UNKNOWN result, and is None otherwise."""
 
     partitions: Sequence[Partition]
     reason: str | None
@@ -64,11 +64,11 @@ class LinearizationInfo:
     annotations: list[Annotation] = field(default_factory=list)
 
     def partial_linearizations(self) -> list[list[list[int]]]:
-        """For each partition, its longest partial linearizations, longest first, as positions in the partition.
+        """Return each partition's longest partial linearizations, longest first, as positions in the partition.
 
-        A legal partition has one linearization, of all its completed operations and the pending ones it needs. Of
-        another one, every operation that the search linearized at all is in one of them. The operations of a history of
-        events are numbered in the order of their calls.
+        A legal partition has one, with all completed operations and the pending ones that it uses. Otherwise, every
+        operation that the search ever linearized is in at least one. In a history of events, operations are numbered in
+        call order.
         """
         return [
             [[node.operation for node in linearization(end)] for end in partition.ends] for partition in self.partitions
@@ -82,5 +82,5 @@ class LinearizationInfo:
         ]
 
     def add_annotations(self, annotations: Iterable[Annotation]) -> None:
-        """Show these in the visualization too."""
+        """Add annotations to the visualization."""
         self.annotations.extend(annotations)

@@ -1,7 +1,7 @@
-"""Lays out the picture of one partition: rows, columns and the points of linearizations.
+"""Lays out the diagram of one partition: rows, columns and linearization points.
 
-A column is one instant at which something begins or ends: times are shown in order, not to scale, and only their exact
-text reaches the page. An operation covers the columns from its call to its return, both included, as its interval does.
+Each column is an instant at which an operation or annotation begins or ends. Times are drawn in order but not to scale,
+and are passed to the page as exact strings. An operation spans the columns from its call to its return, inclusive.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ _MAX_LETTERS = 30
 
 
 def picture(model: Model, partition: Partition, annotations: Sequence[Annotation], limit: int) -> dict[str, Any]:
-    """The picture of a partition, in JSON's types, with at most `limit` operations: those around its first error."""
+    """Return a partition's diagram as JSON data, with at most `limit` operations around its first error."""
     operations = partition.operations
     partials = [linearization(end) for end in partition.ends[:MAX_PARTIALS]]
     window = _window(operations, partials[0] if partials else [], limit)
-    shown = {position: number for number, position in enumerate(window)}
+    box_numbers = {position: number for number, position in enumerate(window)}
     notes = _visible(annotations, [operations[position] for position in window], len(window) == len(operations))
     times = sorted(
         {time for position in window for time in _ends(operations[position].call, operations[position].return_)}
@@ -40,7 +40,7 @@ def picture(model: Model, partition: Partition, annotations: Sequence[Annotation
     spans = [_span(operations[position], column_of) for position in window]
     texts = [_describe(model, operations[position]) for position in window]
     states: dict[str, int] = {}
-    paths = [_path(model, operations, partial, shown, spans, states) for partial in partials]
+    paths = [_path(model, operations, partial, box_numbers, spans, states) for partial in partials]
     client_rows, note_rows, labels = _rows([operations[position] for position in window], spans, notes, column_of)
     return {
         "operations": [
@@ -57,7 +57,7 @@ def picture(model: Model, partition: Partition, annotations: Sequence[Annotation
 
 
 def shorten(text: str) -> str:
-    """A text of bounded length."""
+    """Truncate the text to `MAX_TEXT` characters."""
     return text if len(text) <= MAX_TEXT else f"{text[: MAX_TEXT - 1]}…"
 
 
@@ -95,9 +95,9 @@ def _span(operation: Operation, column_of: Mapping[int, int]) -> tuple[int, int]
 def _describe(model: Model, operation: Operation) -> str:
     if operation.return_ is not None:
         return shorten(model.describe_operation(operation.input, operation.output))
-    answers: list[bool] = []
-    text = model.describe_operation(operation.input, UnknownOutput(answers))
-    if answers:  # the text depends on what the output is: any one answer would be a guess
+    decisions: list[bool] = []
+    text = model.describe_operation(operation.input, UnknownOutput(decisions))
+    if decisions:  # The text depends on the unknown output, so it would be a guess.
         text = describe_operation(operation.input, UnknownOutput([]))
     return shorten(text)
 
@@ -106,27 +106,27 @@ def _path(
     model: Model,
     operations: Sequence[Operation],
     partial: list[Node],
-    shown: Mapping[int, int],
+    box_numbers: Mapping[int, int],
     spans: Sequence[tuple[int, int]],
     states: dict[str, int],
 ) -> dict[str, Any]:
-    """A partial linearization: points (operation, column, state before, state after), and what cannot be next."""
+    """Return a partial linearization's points (operation, column, old state, new state) and illegal next operations."""
 
     def text_of(state: Any) -> int:
         return states.setdefault(shorten(model.describe_state(state)), len(states))
 
     column, points = 0, []
     for node in partial:
-        number = shown.get(node.operation)
+        number = box_numbers.get(node.operation)
         if number is not None:
             column = max(column, spans[number][0])
             before = model.init() if node.before is None else node.before.state
             points.append([number, column, text_of(before), text_of(node.state)])
     state = partial[-1].state
     illegal = [
-        [shown[position], max(column, spans[shown[position]][0])]
+        [box_numbers[position], max(column, spans[box_numbers[position]][0])]
         for position in _candidates(operations, {node.operation for node in partial})
-        if position in shown and not _possible(model, state, operations[position])
+        if position in box_numbers and not _possible(model, state, operations[position])
     ]
     return {"length": len(partial), "points": points, "illegal": illegal}
 
@@ -168,7 +168,7 @@ def _rows(
         groups.setdefault(group, []).append((spans[number], True, number))
     operation_rows, note_rows, labels = [0] * len(operations), [0] * len(notes), list[str]()
     for group in sorted(groups):
-        lanes: list[int] = []  # the last column taken in each row of the group: what touches is put on another row
+        lanes: list[int] = []  # The last occupied column of each row. Items that touch go on separate rows.
         for (start, end), is_operation, number in sorted(groups[group]):
             lane = next((lane for lane, taken in enumerate(lanes) if taken < start), len(lanes))
             lanes[lane : lane + 1] = [end]

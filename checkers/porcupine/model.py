@@ -13,12 +13,12 @@ from .unknown import UnknownOutput, outcomes
 
 
 def describe_operation(input: Any, output: Any) -> str:
-    """The default text of an operation: its input and output as Python writes them."""
+    """Format an operation as the `repr` of its input and output."""
     return f"{input!r} → {output!r}"
 
 
 def _no_step(_state: Any, _input: Any, _output: Any) -> Any:
-    """Stands for a step that was left out."""
+    """The placeholder for an omitted `step`."""
     raise NotImplementedError
 
 
@@ -26,17 +26,17 @@ def _no_step(_state: Any, _input: Any, _output: Any) -> Any:
 class Model:
     """A sequential specification.
 
-    `init()` is the initial state. `step(state, input, output)` says whether an operation with that input may answer
-    that output in that state, and gives the next state. It must be pure: it never changes the state it is given. The
-    output of a pending operation is an UnknownOutput. A step that may take long is given as `step_context(context,
-    state, input, output)` instead: its StepContext says when to give up.
+    `init()` returns the initial state. `step(state, input, output)` returns whether the operation is legal in that
+    state, and the next state. It must be pure, and never mutate the state. The output of a pending operation is an
+    UnknownOutput. Pass a slow step as `step_context(context, state, input, output)` instead, so that it can check the
+    deadline.
 
-    States need neither `equal` nor `hash` when they are hashable. Otherwise `equal(a, b)` is required, and
-    `hash(state)`, equal for equal states, makes the search faster.
+    Hashable states need neither `equal` nor `hash`. Other states require `equal(a, b)`. An optional `hash(state)`,
+    which must be equal for equal states, speeds up the search.
 
-    `partition` splits the operations into independent parts (one per key, say), `partition_event` the events; the
-    history is linearizable if each part is. The describe functions give the texts of the visualization;
-    `describe_operation` is given an UnknownOutput for a pending operation.
+    `partition` and `partition_event` split the operations or events into independent parts, such as one per key. The
+    history is linearizable if each part is. The `describe_*` functions provide text for the visualization.
+    `describe_operation` receives an UnknownOutput for a pending operation.
     """
 
     init: Callable[[], Any]
@@ -55,25 +55,25 @@ class Model:
             object.__setattr__(self, "step", _without_limit(self.step_context))
 
     def within(self, context: StepContext) -> Callable[[Any, Any, Any], tuple[bool, Any]]:
-        """The step, in the time that the context leaves it. Raises StepTimeout when that is over."""
+        """Return the step function bound to the context. A `step_context` raises StepTimeout after the deadline."""
         with_context = self.step_context
         if with_context is None:
             return self.step
 
         def step(state: Any, input: Any, output: Any) -> tuple[bool, Any]:
-            answer = with_context(context, state, input, output)
-            context.check()  # the answer of a step that gave up means nothing
-            return answer
+            result = with_context(context, state, input, output)
+            context.check()  # Discard the result of a step that may have given up.
+            return result
 
         return step
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NondeterministicModel:
-    """A sequential specification with several initial states and, for each step, several next states or none.
+    """A sequential specification with several possible initial and next states.
 
-    `init()` gives the possible initial states, `step(state, input, output)` the possible next states: none of them
-    means that the operation may not answer that output in that state. The other fields are those of Model.
+    `init()` returns the possible initial states, and `step(state, input, output)` the possible next states. An empty
+    result means that the operation is illegal in that state. The other fields are as in Model.
     """
 
     init: Callable[[], Iterable[Any]]
@@ -92,9 +92,9 @@ class NondeterministicModel:
             object.__setattr__(self, "step", _without_limit(self.step_context))
 
     def to_model(self) -> Model:
-        """The deterministic model whose states are the sets of states that this one may be in.
+        """Return a deterministic model whose states are sets of this model's states.
 
-        Its step looks at the time before it goes on to the next of them.
+        Its step checks the deadline before each state in the set.
         """
 
         def init() -> tuple[Any, ...]:
@@ -157,7 +157,7 @@ class NondeterministicModel:
 
 
 def _without_limit(step: Callable[..., Any] | None) -> Callable[[Any, Any, Any], Any]:
-    """The step for whoever calls it without a context, as the visualization does."""
+    """Bind a `step_context` to a context without a deadline, for callers that use `step` directly."""
     if step is None:
         raise TypeError("a model needs step or step_context")
     return partial(step, StepContext())

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 
 class Node(NamedTuple):
-    """An operation (its position in the partition), the state after it, and what was linearized before it."""
+    """A linearized operation (its position in the partition), the resulting state, and a link to the previous node."""
 
     operation: int
     state: Any
@@ -15,11 +15,11 @@ class Node(NamedTuple):
 
 
 class LongestPartials:
-    """For every operation, the longest partial linearization that contains it, of those the search built.
+    """Tracks, for each operation, the longest partial linearization that the search built with it.
 
-    The search is a walk over a tree whose paths are partial linearizations: an operation on the path has as its
-    longest one the deepest node below it. Depths are passed up as the walk leaves a node, so that noting them costs
-    a constant per node, and the linearizations share their common beginnings.
+    The search traverses a tree whose paths are partial linearizations. The longest one through a node ends at its
+    deepest descendant. That descendant is propagated upwards on backtracking, which takes constant time per node.
+    Linearizations share their common prefixes.
     """
 
     def __init__(self) -> None:
@@ -28,13 +28,13 @@ class LongestPartials:
         self._longest: dict[int, Node] = {}
 
     def push(self, operation: int, state: Any) -> None:
-        """The search has linearized an operation and reached a state."""
+        """Record that the search linearized an operation and reached `state`."""
         node = Node(operation, state, len(self._path) + 1, self._path[-1] if self._path else None)
         self._path.append(node)
         self._deepest.append(node)
 
     def pop(self) -> None:
-        """The search takes its last linearization back."""
+        """Record that the search backtracked by one operation."""
         operation = self._path.pop().operation
         deepest = self._deepest.pop()
         known = self._longest.get(operation)
@@ -44,11 +44,11 @@ class LongestPartials:
             self._deepest[-1] = deepest
 
     def witness(self) -> list[Node]:
-        """The last node of the path, if any: where the search has succeeded, that of a whole linearization."""
+        """Return the last node of the current path, if any. After a successful search, it ends a full linearization."""
         return self._path[-1:]
 
     def ends(self) -> list[Node]:
-        """The last nodes of the longest partial linearizations, longest first, each once; ends the walk."""
+        """Unwind the path, and return the distinct last nodes of the longest partial linearizations, longest first."""
         while self._path:
             self.pop()
         distinct = {id(node): node for _, node in sorted(self._longest.items())}

@@ -1,4 +1,4 @@
-"""The answer of a check."""
+"""The result and statistics of a check."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from typing import ClassVar
 
 @dataclass(frozen=True, slots=True)
 class Statistics:
-    """How much work a check was: the same for the same input, unless a timeout ended it.
+    """The work that a check did. It is deterministic unless the check timed out.
 
-    `steps` counts the calls of the model's step, over all partitions. `configurations` is the largest number of
-    configurations (what is linearized, and the state) remembered at once. `partition` is the partition that decided
-    the result (the first illegal one, else the first undecided one; None when all are legal), `deepest` the most
-    operations of it that were linearized; when all are legal, of any partition.
+    Attributes:
+        steps: The number of calls of the model's step, across all partitions.
+        configurations: The largest number of configurations (linearized operations and state) cached at once.
+        deepest: The most operations linearized in `partition`, or in any partition if that is None.
+        partition: The first illegal partition, or otherwise the first undecided one. None if all are legal.
     """
 
     steps: int = 0

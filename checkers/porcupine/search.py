@@ -1,10 +1,11 @@
-"""The search for a linearization of one partition.
+"""Searches for a linearization of one partition.
 
-Wing & Gong's search with Lowe's memory of configurations, as in "Faster linearizability checking via
-P-compositionality" (Horn & Kroening, FORTE 2015), made iterative. Two things differ from the textbook. What is
-linearized is remembered as the number of returns passed and a mask of the operations open there, so that a
-configuration does not grow with the history. And pending operations, which need not be linearized at all, are tried
-only where no completed operation can be next.
+This is an iterative version of Wing & Gong's search with Lowe's configuration cache, as in "Faster linearizability
+checking via P-compositionality" (Horn & Kroening, FORTE 2015). It differs in two ways:
+
+- The linearized set is stored as the number of returns passed and a mask of the operations open at that point, so a
+  configuration does not grow with the history.
+- Pending operations, which are optional, are tried only after all completed candidates have failed.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from .unknown import outcomes
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """Where a search gives up: after so many steps or configurations, or when `clock` reaches `deadline` (seconds)."""
+    """The limits of a search: steps, configurations, and a `deadline` in seconds on `clock`."""
 
     steps: float
     configurations: float
@@ -34,9 +35,9 @@ class Budget:
 
 @dataclass(frozen=True, slots=True)
 class SearchResult:
-    """`linearizable` is None when the budget ran out; `spent` then names what: steps, configurations or timeout.
+    """The result of one search. `deepest` is the largest number of operations that were linearized.
 
-    `deepest` is the most operations that were linearized.
+    If the budget ran out, `linearizable` is None, and `spent` is "steps", "configurations" or "timeout".
     """
 
     linearizable: bool | None
@@ -65,18 +66,23 @@ class _BudgetLimitReachedError(Exception):
     pass
 
 
-# A pending operation linearized in the current configuration: its number, and what step says of it.
+# The candidate pending operations of a configuration: (number, result of the model's step).
 _Choices = Iterator[tuple[int, tuple[bool, Any]]]
 
 
 class _Walk:
-    """A depth-first walk over the configurations of one partition.
+    """A depth-first search over the configurations of one partition.
 
-    A configuration is `returned` (the returns passed: those operations are linearized), `mask` (bits of the operations
-    open at the next return that are linearized), `used` (numbers of the pending operations linearized) and `state`.
-    The calls and returns of operations not linearized form a doubly linked list of entries; those called before the
-    first return in it can be next. `entry` is where the walk is in that list, `choices` the pending operations it has
-    not tried yet, once the list has no more to offer.
+    A configuration consists of:
+
+    - `returned`: the number of returns passed. Their operations are all linearized.
+    - `mask`: the bits of the linearized operations that are open at the next return.
+    - `used`: the bits of the linearized pending operations.
+    - `state`: the model's state.
+
+    The calls and returns of the remaining completed operations form a doubly linked list. The calls before its first
+    return are the candidates, and `entry` is the next one to try. After these, `choices` yields the untried pending
+    operations.
     """
 
     def __init__(
@@ -99,7 +105,7 @@ class _Walk:
         self.is_new(self.returned, self.mask, self.used, self.state)
 
     def to_the_end(self) -> bool:
-        """Whether there is a linearization; the stack then holds it."""
+        """Run the search, and return whether it found a linearization. If so, `stack` holds it."""
         total = len(self.timeline.completed)
         while self.returned < total:
             if not self._linearize_completed() and not self._linearize_pending():
@@ -152,8 +158,8 @@ class _Walk:
         for number in range(self.timeline.called_before[self.returned]):
             position = self.timeline.pending[number]
             if not self.used >> number & 1 and self._may_follow(position):
-                for answer in outcomes(self._counted_step, self.state, self.operations[position].input):
-                    yield number, answer
+                for result in outcomes(self._counted_step, self.state, self.operations[position].input):
+                    yield number, result
 
     def _counted_step(self, state: Any, input: Any, output: Any) -> tuple[bool, Any]:
         self._spend_step()
@@ -161,7 +167,7 @@ class _Walk:
         return self.step(state, input, output)
 
     def _may_follow(self, position: int) -> bool:
-        """Whether the operation of the same client that returned just as this one was called is linearized, if any."""
+        """Return False if the client's previous operation returned exactly at this call and is not linearized yet."""
         before = self.timeline.predecessors.get(position)
         if before is None or self.timeline.return_ranks[before] < self.returned:
             return True

@@ -90,7 +90,7 @@ def _events(operations: Sequence[Operation], completed: list[int], pending: list
 
 
 def _predecessors(operations: Sequence[Operation], order: list[int], completed: list[int]) -> dict[int, int]:
-    """The orders within one client that the order of events does not show, because a return and a call coincide."""
+    """Return the precedences within a client that the event order misses because a return and a call coincide."""
     number_of = {position: number for number, position in enumerate(completed)}
     by_client: dict[int, list[int]] = {}
     for position in order:

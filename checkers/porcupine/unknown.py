@@ -1,4 +1,4 @@
-"""Steps of pending operations, whose output nobody saw."""
+"""Runs a model's step for pending operations, whose output is unknown."""
 
 from __future__ import annotations
 
@@ -9,12 +9,11 @@ Outcome = TypeVar("Outcome")
 
 
 class UnknownOutput:
-    """Passed to a model's step as the output of a pending operation: it could be any value.
+    """The output of a pending operation, which could be any value.
 
-    A step may compare it (`==`, `!=`) and test its truth; every consistent combination of answers is tried (see
-    `outcomes`), so a step written for known outputs needs no change. What else a step does with its outputs cannot be
-    answered without a value, and raises TypeError or AttributeError; such a step has to look at
-    `isinstance(output, UnknownOutput)` first. So has a step that uses `is`: this object is neither None nor True.
+    A step may compare it (`==`, `!=`) and test its truth. `outcomes` tries every consistent combination of results, so
+    a step written for known outputs needs no change. Other uses raise TypeError or AttributeError, and `is` matches
+    neither None nor True. Such steps must test `isinstance(output, UnknownOutput)` first.
     """
 
     __slots__ = ("_answers", "_asked", "_different", "_truth", "_values")
@@ -60,15 +59,16 @@ class UnknownOutput:
 
 
 def outcomes(step: Callable[[Any, Any, Any], Outcome], state: Any, input: Any) -> Iterator[Outcome]:
-    """What step answers for `state` and `input`, once for each way in which it can tell unknown outputs apart.
+    """Yield the result of `step` for each class of unknown outputs that it distinguishes.
 
-    A depth-first walk over the yes and no answers to the questions that step asks about its output.
+    This is a depth-first search over the results of its tests on the output. For example, a step that evaluates `output
+    == state` runs twice: once with True, and once with False.
     """
-    answers: list[bool] = []
+    decisions: list[bool] = []
     while True:
-        yield step(state, input, UnknownOutput(answers))
-        while answers and not answers[-1]:
-            answers.pop()
-        if not answers:
+        yield step(state, input, UnknownOutput(decisions))
+        while decisions and not decisions[-1]:
+            decisions.pop()
+        if not decisions:
             return
-        answers[-1] = False
+        decisions[-1] = False

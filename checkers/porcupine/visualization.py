@@ -1,8 +1,7 @@
-"""One offline HTML page that shows how far a history could be linearized, and where it could not.
+"""Writes an offline HTML page that shows how far a history could be linearized.
 
-The page has no time of generation and nothing random: the same input gives the same bytes. What comes from the system
-under test reaches it as escaped JSON and is shown as text, never as HTML. Its size is bounded: partitions that are not
-shown and operations left out are counted in it.
+The output is byte-for-byte deterministic. Data from the system under test is embedded as escaped JSON and displayed as
+text, never as HTML. The page's size is bounded, and it reports how many partitions and operations it omits.
 """
 
 from __future__ import annotations
@@ -26,8 +25,8 @@ _ORDER = (CheckResult.ILLEGAL, CheckResult.UNKNOWN, CheckResult.OK, None)
 def visualize(model: Model, info: LinearizationInfo, file: TextIO) -> None:
     """Write the page for the result of a verbose check to an open text file, whose encoding has to be UTF-8."""
     page = (_STATIC / "page.html").read_text(encoding="utf-8")
-    for place in ("visualization.css", "visualization.js"):
-        page = page.replace(f"{{{{{place}}}}}", (_STATIC / place).read_text(encoding="utf-8"))
+    for name in ("visualization.css", "visualization.js"):
+        page = page.replace(f"{{{{{name}}}}}", (_STATIC / name).read_text(encoding="utf-8"))
     file.write(page.replace("{{data}}", _inline(_page(model, info))))
 
 
@@ -38,16 +37,16 @@ def visualize_path(model: Model, info: LinearizationInfo, path: str | PathLike[s
 
 
 def _page(model: Model, info: LinearizationInfo) -> dict[str, Any]:
-    # A history without operations may have no partition, and notes are shown in the picture of one.
+    # An empty history may have no partition, but annotations need one to be drawn in.
     partitions = info.partitions or ([Partition((), CheckResult.OK)] if info.annotations else ())
     numbered = sorted(enumerate(partitions), key=lambda item: _ORDER.index(item[1].result))
-    pictures, left = [], _MAX_OPERATIONS_IN_ALL
+    pictures, remaining = [], _MAX_OPERATIONS_IN_ALL
     for number, partition in numbered:
-        if left > 0:
-            shown = picture(model, partition, info.annotations, min(left, _MAX_OPERATIONS))
-            left -= len(shown["operations"])
+        if remaining > 0:
+            diagram = picture(model, partition, info.annotations, min(remaining, _MAX_OPERATIONS))
+            remaining -= len(diagram["operations"])
             result = "Not searched" if partition.result is None else str(partition.result)
-            pictures.append({"number": number, "result": result, **shown})
+            pictures.append({"number": number, "result": result, **diagram})
     return {
         "result": str(next((partition.result for _, partition in numbered), CheckResult.OK)),
         "reason": None if info.reason is None else shorten(info.reason),

@@ -1,6 +1,6 @@
 "use strict";
 
-// Draws the data of the page. Texts are set as textContent only.
+// Renders the embedded data. Text is inserted only through textContent, never as HTML.
 (() => {
   const ROW = 44, BOX = 24, TOP = 8;
   const data = JSON.parse(document.getElementById("data").textContent);
@@ -63,7 +63,7 @@
     });
     let kept = null;
 
-    // Where the points are: those of one column side by side, each in the row of its operation.
+    // The coordinates of the points. Each is in its operation's row, and points in one column are side by side.
     function positions(partial) {
       const taken = new Map();
       return [...partial.points, ...partial.illegal].map(([operation, column]) => {
