@@ -1,12 +1,12 @@
-"""Transactions: which level of isolation a history has, and why it has no stronger one.
+"""Determines which isolation levels a history of transactions satisfies, and explains the violations.
 
-An operation `txn` has steps as its input, and the same steps with what the reads found as its output:
+The input of a `txn` operation is a list of steps. Its output is the same list with the read results filled in:
 
     ["r", "x", [1, 2]]     read the list x, or a register
-    ["append", "x", 3]     append to a list; every element once
-    ["w", "y", 4]          write a register; every value once
+    ["append", "x", 3]     append a unique element to a list
+    ["w", "y", 4]          write a unique value to a register
     ["delete", "y"]        delete a register
-    ["scan", [0, 9], rows] read a range of keys, the absent ones too
+    ["scan", [0, 9], rows] read a range of keys, including the absent ones
 
 From Python:
 
@@ -17,16 +17,25 @@ From Python:
     found.strongest, found.weakest_violated       # "snapshot-isolation", "serializable"
     found.levels["causal"].validity               # valid, invalid or unknown; see also reason and anomaly
     found.anomalies["G2-item"].reasons            # the edges of the cycle; transactions are numbers
-    found.transactions.rows[t]                    # the place of transaction t among the operations of the history
-    found.explain()                               # the same in sentences
+    found.transactions.rows[t]                    # the index of transaction t among the history's operations
+    found.explain()                               # the anomalies as text
 
     isolation("snapshot-isolation")               # a checker, for a workload: .check(history, budget) -> Verdict
 
-`steps` puts a history into the columns of `histories.transactions`, after `expansion` has turned deletes and `scans`
+`steps` converts a history to the columns of `histories.transactions`, after `expansion` has turned deletes and `scans`
 into reads and writes. `dependencies` finds the edges, and `analysis` decides each of the `levels` with a graph. For
-`registers`, `polygraph` searches for an order of writes, and `inference` finds a cycle if there is none. `anomalies`
-names a violation, `verification` confirms it from the recorded steps, and `sentences` explains it.
-`unknown_outcomes` decides when the reads of a transaction without an answer count.
+`registers`, `polygraph` searches for a write order, and `inference` finds a cycle if there is none. `anomalies` names a
+violation, `verification` confirms it from the recorded steps, and `messages` explains it. `unknown_outcomes` decides
+when the reads of an indeterminate transaction count.
+
+Terms in this package:
+
+- An *open read* (`AmbiguousRead`) is a read that several writes could explain. These writes are its *rivals*.
+- A transaction *misses* a write if it reads an older version. This is an `rw` edge, or anti-dependency.
+- A *problem* is an anomaly in a single step, such as an aborted read.
+- A *tangle* is a set of transactions that violates a level under every write order.
+- `t` is a transaction number, `k` a key number, and `given` the `Transactions` columns. `spent()` returns whether the
+  time limit has been reached.
 """
 
 from importlib import import_module
@@ -58,7 +67,7 @@ __all__ = [
 ]
 
 _MODULES = ("steps", "levels", "verdict", "checker", "anomalies")
-"""The modules with these names. A check of other histories loads only the first."""
+"""The modules that define the exported names. Checking a history without transactions loads only the first."""
 
 
 def __getattr__(name: str) -> object:

@@ -1,4 +1,4 @@
-"""Tries the writers that open reads may have seen, for levels that have no search of their own."""
+"""Enumerates the possible writers of open reads, for the levels that the polygraph search does not decide."""
 
 from array import array
 from collections import Counter
@@ -22,9 +22,9 @@ STEPS: Final = 300_000
 
 
 class Cases:
-    """The ways to give each open read one writer. They are `complete` if iterating yields all of them.
+    """Assignments of one writer to each open read. If `complete`, iteration yields all of them.
 
-    If there are too many, each case differs from the last in one read, which `avoid` chooses.
+    Otherwise there are too many, and each case differs from the previous one in a single read, which `avoid` chooses.
     """
 
     def __init__(self, given: Transactions) -> None:
@@ -36,7 +36,7 @@ class Cases:
         self.changes: Counter[tuple[int, AmbiguousRead]] = Counter()
 
     def __iter__(self) -> Iterator[Transactions]:
-        """The transactions without open reads, the likeliest case first."""
+        """Yield the transactions with their open reads resolved, likeliest case first."""
         if self.complete:
             for writers in product(*self.writers.values()):
                 yield self._closed(dict(zip(self.writers, writers, strict=True)))
@@ -47,7 +47,7 @@ class Cases:
             yield self._closed({read: some[self.changes[read] % len(some)] for read, some in self.writers.items()})
 
     def avoid(self, anomaly: Anomaly) -> None:
-        """Give the next writer to an open read that takes part in the anomaly."""
+        """Advance one open read that is involved in the anomaly to its next candidate writer."""
         reasons = [*flattened(anomaly.reasons)]
         readers = {anomaly.reader, *(t for each in reasons for t in (each.before, each.after, each.witness))}
         keys = {anomaly.key, *(each.key for each in reasons)}
@@ -56,7 +56,7 @@ class Cases:
             self.changes[min(left, key=self.changes.__getitem__)] += 1
 
     def _likeliest(self, t: int, read: AmbiguousRead) -> list[int]:
-        """The writers that had returned when the reader was called, the latest first, and then the others."""
+        """Sort the candidates: writers that precede the reader (latest first), the initial state, and then the rest."""
         given = self.given
 
         def distance(writer: int) -> tuple[int, int]:
@@ -71,7 +71,7 @@ class Cases:
 
         @cache
         def places(k: int) -> dict[object, int]:
-            return {canonical(value): at for at, value in enumerate(given.elements_of(k), 1)}
+            return {canonical(value): version for version, value in enumerate(given.elements_of(k), 1)}
 
         def value(t: int, read: AmbiguousRead) -> Any:
             writer = chosen.get((t, read), INITIAL)
@@ -81,7 +81,9 @@ class Cases:
             steps: Any = given.steps_of(t)
             return [(*step[:2], value(t, step[2])) if type(step[2]) is AmbiguousRead else step for step in steps]
 
-        place = array("i", given.place)
+        step_versions = array("i", given.place)
         for t, step, read in given.open:
-            place[step] = 0 if chosen[t, read] == INITIAL else places(given.key[step])[canonical(value(t, read))]
-        return replace(given, place=place, steps_of=steps_of, open=())
+            step_versions[step] = (
+                0 if chosen[t, read] == INITIAL else places(given.key[step])[canonical(value(t, read))]
+            )
+        return replace(given, place=step_versions, steps_of=steps_of, open=())

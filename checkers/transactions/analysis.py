@@ -1,7 +1,6 @@
-"""Judges transactions by every level of isolation at once.
+"""Decides all isolation levels of a set of transactions.
 
-Each level has a graph that must have no cycle. Strict serializability is decided first, because it implies all other
-levels.
+Each level has a graph that must be acyclic. Strict serializability is decided first, because it implies all others.
 """
 
 from array import array
@@ -39,7 +38,7 @@ if TYPE_CHECKING:
     from .registers import Implied, Registers
 
 STEPS: Final = 200
-"""Steps of the search for an order of writes, for each transaction. A limit of time would make two runs differ."""
+"""The step budget of the write order search, per transaction. Unlike a time limit, it is deterministic."""
 SMALL: Final = 2_000
 """A shorter history gets as many steps as one of this length."""
 EFFORT: Final = 20
@@ -50,7 +49,7 @@ NOTHING: Final = Edges(array("i"), array("i"))
 
 
 class IsolationAnalysis:
-    """Which levels of isolation transactions keep. `holds` has what was decided, `unknown` why others were not."""
+    """Decides isolation levels. `holds` has the decided levels, and `unknown` the reason for each undecided one."""
 
     def __init__(self, given: Transactions, spent: Callable[[], bool] = lambda: False) -> None:
         self.given, self.spent = given, spent
@@ -60,16 +59,16 @@ class IsolationAnalysis:
         self.graphs: dict[str, Graph] = {}
         """The graph of each level that is violated by a cycle."""
         self.paths: dict[str, tuple[int, ...]] = {}
-        """For levels without such a graph, transactions of which the last misses what the first wrote."""
+        """For each violated visibility level, a path whose last transaction misses a write of the first."""
         self.tangles: dict[str, tuple[int, ...]] = {}
-        """For registers, transactions that have no order, whatever the order of their writes."""
+        """For each level that no write order satisfies, the transactions in conflict."""
         self.implied: dict[str, Implied] = {}
         self.anomalies: dict[str, Anomaly] = {}
         self.ordered: set[str] = set()
-        """The levels that follow from an order of all writes which was found. Such an order explains open reads."""
+        """The levels proven by a complete write order, which also explains the open reads."""
 
     def judge(self, wanted: Sequence[str] = LEVELS, needed: str = "") -> None:
-        """Decide these levels, and perhaps others. The search for the `needed` one may take longer."""
+        """Decide the `wanted` levels and any that follow from them. The `needed` level gets a larger step budget."""
         for level in self.forbidden:
             self._violated(level)
         for level in reversed(EVERY):
@@ -86,15 +85,18 @@ class IsolationAnalysis:
         return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.given.open)
 
     def causes(self, level: str) -> list[str]:
-        """The levels up to this one against which a violation was found, the weakest first."""
+        """Return the levels, among this one and the weaker ones, that have their own violation, weakest first."""
         own = {level, *weaker(level)}
         return [each for each in EVERY if each in own and self._speaks_against(each)]
 
     def _speaks_against(self, level: str) -> bool:
-        return any(level in found for found in (self.forbidden, self.paths, self.graphs, self.tangles, self.anomalies))
+        return any(
+            level in violations
+            for violations in (self.forbidden, self.paths, self.graphs, self.tangles, self.anomalies)
+        )
 
     def against(self, level: str) -> Violation:
-        """What speaks against a level that is violated, though no weaker one need be."""
+        """Return the violation that was recorded for a level in `causes`."""
         if level in self.forbidden:
             return Violation(self.forbidden[level])
         if level in self.anomalies:
@@ -103,15 +105,15 @@ class IsolationAnalysis:
             return _unseen(self.paths[level])
         if level in self.tangles:
             return Violation(tangle=self.tangles[level], level=level)
-        found = _found(self.graphs[level])
-        return self._with_ways(level, found.cycle) if level in self.implied else found
+        violation = _found(self.graphs[level])
+        return self._with_ways(level, violation.cycle) if level in self.implied else violation
 
     @cached_property
     def found(self) -> Dependencies:
-        """What comes before what."""
+        """The dependencies between the transactions."""
         if not self.given.open:
             return dependencies(self.given)
-        # An open read may have seen a transaction of unknown outcome. If none did, that one can come last of all.
+        # An open read may have observed an indeterminate transaction. If none did, that transaction can come last.
         outcome = array("B", self.given.outcome)
         for read in {read for _, _, read in self.given.open}:
             for writer in read.writers.keys() - {INITIAL}:
@@ -119,7 +121,7 @@ class IsolationAnalysis:
         return dependencies(replace(self.given, outcome=outcome))
 
     def further(self, level: str) -> Iterator[tuple[str, Violation]]:
-        """If single steps violate a level: one step of each kind, and the cycles that these would hide, by level."""
+        """If problems violate the level, yield (level, violation) for each kind, and for a cycle that they hide."""
         own = {level, *weaker(level)}
         if own.isdisjoint(self.forbidden):
             return
@@ -132,13 +134,13 @@ class IsolationAnalysis:
     @cached_property
     def problems(self) -> list[tuple[Problem, int, int]]:
         """The first problem of each kind, with its transaction and its step."""
-        found, kinds = self.found.problems, self.found.problems[::3]
+        triples, kinds = self.found.problems, self.found.problems[::3]
         first = ((each, 3 * kinds.index(each)) for each in sorted(OF_LEVEL) if each in kinds)
-        return [(each, found[at + 1], found[at + 2]) for each, at in first]
+        return [(each, triples[offset + 1], triples[offset + 2]) for each, offset in first]
 
     @cached_property
     def forbidden(self) -> dict[str, tuple[Problem, int, int]]:
-        """The first problem of a single step that each level forbids, and no weaker one."""
+        """The first problem for each level, filed under the weakest level that forbids it."""
         return {OF_LEVEL[each[0]]: each for each in reversed(self.problems)}
 
     def _holds(self, level: str) -> None:
@@ -177,7 +179,7 @@ class IsolationAnalysis:
             self._holds(level)
 
     def _decide_registers(self, level: str, graph: Graph) -> None:
-        """Whether the level allows some order of those writes whose order nobody has recorded."""
+        """Decide the level by searching for an order of the writes whose order is not recorded."""
         from .polygraph import contradiction
 
         if paths := contradiction(self.registers, graph, self.steps, self.spent):
@@ -188,14 +190,15 @@ class IsolationAnalysis:
             self._holds(level)
 
     def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
-        """The path without the transactions that the order of a process, or of real time, lets it skip."""
-        given, timed, at = self.given, keeps_time(level), 0
-        while at < len(path):
-            t = path[at]
+        """Yield the path's transactions, skipping any that process order or real time makes redundant."""
+        given, timed, position = self.given, keeps_time(level), 0
+        while position < len(path):
+            t = path[position]
             yield t
-            ends = range(len(path) - 1, at, -1) if keeps_sessions(level) else ()
-            at = next(
-                (i for i in ends if given.in_session(t, path[i]) or (timed and given.precedes(t, path[i]))), at + 1
+            ends = range(len(path) - 1, position, -1) if keeps_sessions(level) else ()
+            position = next(
+                (i for i in ends if given.in_session(t, path[i]) or (timed and given.precedes(t, path[i]))),
+                position + 1,
             )
 
     @cached_property
@@ -205,7 +208,7 @@ class IsolationAnalysis:
     @cached_property
     def registers(self) -> "Registers":
         """The reads and writes whose order is not recorded."""
-        from .registers import Registers  # which histories of lists do not need
+        from .registers import Registers  # Most list histories do not need this module.
 
         return Registers(self.given, self.found)
 
@@ -228,13 +231,13 @@ class IsolationAnalysis:
         if not self.holds[below]:
             self._violated(below)
             return
-        given, found = self.given, self.found
+        given, edges = self.given, self.found
         previous = NO_TIMES if level == "read-atomic" else self._previous
         order = chronological(self.graph(below), given.return_)
         if self._are_registers:
             from .registers import implied_writes
 
-            implied = implied_writes(self.registers, order, found.reads, previous, self.spent, closed=level == "causal")
+            implied = implied_writes(self.registers, order, edges.reads, previous, self.spent, closed=level == "causal")
             graph = self.graph(below)
             graph = replace(graph, before=(*graph.before, Edges.of(implied)))
             if schedule(graph) is None:
@@ -242,15 +245,17 @@ class IsolationAnalysis:
                 self.graphs[level] = graph
                 self._violated(level)
                 return
-        if path := missed(given, found, order, previous, closed=level == "causal"):
+        if path := missed(given, edges, order, previous, closed=level == "causal"):
             self.paths[level] = tuple(path)
             self._violated(level)
         else:
             self._holds(level)
 
     def _late(self, level: str) -> "array[int] | None":
-        """What `schedule` says of the graph of a level. Where real time does not matter, that of the same one with it
-        tells whether there is a cycle."""
+        """Return the cached result of `schedule` for the level's graph.
+
+        A level that ignores real time can reuse the result of its real-time variant, because both have the same cycles.
+        """
         if level not in self._schedules:
             with_time = None if self.given.coarse else _WITH_TIME.get(level)
             late = schedule(self.graph(level)) if with_time is None else self._late(with_time)
@@ -259,10 +264,10 @@ class IsolationAnalysis:
 
     def graph(self, level: str) -> Graph:
         """The graph that has a cycle if the level is violated."""
-        given, found = self.given, self.found
-        before: tuple[Edges, ...] = (found.writes, found.reads)
+        given, edges = self.given, self.found
+        before: tuple[Edges, ...] = (edges.writes, edges.reads)
         if level == "read-uncommitted":
-            before = (found.writes,)
+            before = (edges.writes,)
         elif "session" in level or (given.coarse and keeps_sessions(level)):
             before = (*before, self._sessions)
         if given.revisions:
@@ -270,7 +275,7 @@ class IsolationAnalysis:
         timed = keeps_time(level)
         return Graph(
             transactions=len(given),
-            nodes=found.nodes,
+            nodes=edges.nodes,
             before=before,
             overwrites=NOTHING if "committed" in level else self._overwrites,
             split=level.endswith("snapshot-isolation"),
@@ -280,7 +285,7 @@ class IsolationAnalysis:
 
     @cached_property
     def _overwrites(self) -> Edges:
-        """Who has certainly not seen whose write."""
+        """The anti-dependencies that hold under every write order."""
         known = self.found.overwrites
         if not self._are_registers:
             return known
@@ -288,7 +293,7 @@ class IsolationAnalysis:
         return Edges(known.source + more.source, known.target + more.target)
 
     def _with_ways(self, level: str, cycle: tuple[int, ...]) -> Violation:
-        """The cycle, with the ways that show why steps of it are implied."""
+        """Return the cycle as a violation, with the visibility path that justifies each implied edge."""
         implied = self.implied[level]
         seen = (self.found.reads,) if level == "read-atomic" else (self.found.reads, self._sessions)
         before: dict[int, list[int]] = {}
@@ -298,21 +303,21 @@ class IsolationAnalysis:
         certain = {
             pair for each in self.graphs[level].before[:-1] for pair in zip(each.source, each.target, strict=True)
         }
-        ways = {}
+        paths = {}
         for pair in zip(cycle, (*cycle[1:], cycle[0]), strict=True):
             if pair in certain:
                 continue
             if pair[0] == implied[pair]:  # it read the initial value
-                way = self._way(level, before, pair[1], pair[0])
-                return _unseen(way)
-            ways[pair] = self._way(level, before, pair[0], implied[pair])
-        if len(ways) != 1:
-            return Violation(cycle=cycle, missed=(False,) * len(cycle), ways=ways)
-        # Then the reader itself has missed a write.
-        ((first, second), way), *_ = ways.items()
+                path = self._way(level, before, pair[1], pair[0])
+                return _unseen(path)
+            paths[pair] = self._way(level, before, pair[0], implied[pair])
+        if len(paths) != 1:
+            return Violation(cycle=cycle, missed=(False,) * len(cycle), ways=paths)
+        # With a single implied edge, the violation is simply that its reader missed a write.
+        ((first, second), path), *_ = paths.items()
         begin = cycle.index(second)
         rest = cycle[begin:] + cycle[:begin]
-        return replace(_unseen(way), ways={(way[-1], first): rest})
+        return replace(_unseen(path), ways={(path[-1], first): rest})
 
     def _way(self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
         """The transactions through which `end` sees `begin`. Only causal consistency has any between the two."""
@@ -351,11 +356,11 @@ _WITH_TIME: Final = {
     "snapshot-isolation": "strong-snapshot-isolation",
     "serializable": STRICT,
 }
-"""Levels, each with the one that differs by real time alone."""
+"""Maps a level to the variant that also respects real time."""
 
 
 def _found(graph: Graph) -> Violation:
-    """A cycle in the graph, as transactions."""
+    """Convert a cycle in the graph, or a path that contradicts real time, to a cycle of transactions."""
     late = schedule(graph)
     path = short_cycle(graph) if late is None else overtaking(graph, late)
     steps = list(zip(path, (*path[1:], path[0]), strict=True))

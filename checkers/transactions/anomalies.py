@@ -39,25 +39,29 @@ PROCESS: Final = "process"
 REALTIME: Final = "realtime"
 
 NO_ORDER: Final = "no order"
-"""The name of what transactions on registers have that contradict each other in no simple cycle."""
+"""The anomaly name for a tangle that no single cycle explains."""
 
 _OF_SCANS: Final = {"write skew": "write skew through a range", "fractured read": "phantom", "": "phantom"}
 """The common names of cycles with a predicate anti-dependency, by the names that they have without one."""
 
 
 class Reason(Struct, frozen=True):
-    """Why transaction `before` comes before `after`.
+    """A dependency edge: why transaction `before` precedes transaction `after`.
 
-    `ww`: it wrote `value` to `key`, and the other one `later` after that; `witness` has read so. `wr`: it wrote the
-    `value` that the other one read. `rw`: it has read `key` without `later`, which the other one wrote. `process`: one
-    process ran both in this order. `realtime`: it had returned before the other was called.
+    `kind` is one of:
 
-    `via` has more reasons where nobody has recorded in which order a register was written. With `rw` they lead from the
-    writer of `value` to `after`; with `ww` from `before` to the `witness`, who has read `later` all the same, or
-    without a witness to `after`. `versions` are those of `value` and `later`, if the database ordered them.
+    - `ww`: `before` wrote `value` to `key`, and then `after` wrote `later`. `witness` observed this order.
+    - `wr`: `after` read the `value` that `before` wrote.
+    - `rw`: `before` read `key` and missed `later`, which `after` wrote.
+    - `process`: one process ran both in this order.
+    - `realtime`: `before` returned before `after` was called.
 
-    If the read of an `rw` is open, `rivals` has reasons for each write that would explain it. They lead from its
-    transaction to `after`, or from `before` to its transaction.
+    `via` is the path that proves an inferred write order on a register. For `rw`, it leads from the writer of `value`
+    to `after`. For `ww`, it leads from `before` to the `witness`, which still read `later`, or to `after` if there is
+    no witness. `versions` has the database's versions of `value` and `later`, if these determine the order.
+
+    If the read of an `rw` edge is open, `rivals` has a path that rules out each write that could explain it. The path
+    leads from that writer to `after`, or from `before` to that writer.
     """
 
     before: int
@@ -73,13 +77,17 @@ class Reason(Struct, frozen=True):
 
 
 class Anomaly(Struct, frozen=True):
-    """What is wrong, with the transactions that show it: a cycle of `reasons`, or a `problem` with one read.
+    """An isolation anomaly: a cycle of `reasons`, a `problem` with one step, or a `tangle`.
 
-    `also` is what people call such a cycle, "" if they have no word for it. `seen` has, for each transaction of
-    unknown outcome, one that has read from it. A `tangle` are transactions that have no order at this `level`, whatever
-    was written first. A problem is about the `value` that transaction `reader` has read from `key`; `others` are those
-    that wrote it, or have read the key otherwise. If there are several `cases` of whom open reads saw, the anomaly is
-    that of the likeliest one, and each of the others has an anomaly too.
+    Attributes:
+        also: Its common name, such as "write skew", or "" if it has none.
+        seen: (transaction with an unknown outcome, transaction that read from it) pairs.
+        reader: For a problem, the transaction that read `value` from `key`.
+        others: The transactions that wrote that value or read the key differently. For a tangle, the readers that
+            establish the order of its lists.
+        tangle: Transactions that violate `level` under every write order.
+        cases: The number of ways to resolve the open reads. This is the anomaly of the likeliest one, and each of the
+            others also has an anomaly.
     """
 
     name: str
@@ -97,19 +105,19 @@ class Anomaly(Struct, frozen=True):
 
     @property
     def title(self) -> str:
-        """The name, with what people call it."""
+        """The name, followed by the common name if there is one."""
         return f"{self.name} ({self.also})" if self.also else self.name
 
     @property
     def transactions(self) -> tuple[int, ...]:
-        """All that take part, each once."""
+        """The distinct transactions involved."""
         if self.problem is None:
             return self.tangle or tuple(each.before for each in self.reasons)
         return tuple(dict.fromkeys((*self.others, self.reader)))
 
 
 def anomaly_of(given: Transactions, found: Violation) -> Anomaly:
-    """The anomaly in what was found."""
+    """Name a violation, and find the reason for each of its edges."""
     if found.problem is not None:
         return _problem(given, *found.problem)
     if found.tangle:
@@ -126,7 +134,7 @@ def anomaly_of(given: Transactions, found: Violation) -> Anomaly:
 
 
 def anomaly_in(given: Transactions, cycle: Sequence[Reason]) -> Anomaly:
-    """The anomaly of a cycle, which then ends with a missed write if it has one."""
+    """Build the anomaly for a cycle, rotated to end with an `rw` edge if it has one."""
     end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
     reasons = _without_detours((*cycle[end:], *cycle[:end]))
     involved = dict.fromkeys(each.before for each in flattened(reasons))
@@ -137,28 +145,28 @@ def anomaly_in(given: Transactions, cycle: Sequence[Reason]) -> Anomaly:
 
 
 def is_left_out(given: Transactions, t: int, key: Value) -> bool:
-    """Whether a transaction read a key only by scans that did not return it. Missing a write so is a phantom."""
+    """Return whether the transaction read the key only by scans that omitted it, so a missed write is a phantom."""
     if given.items is None:
         return False
     return {f for f, on, *_ in given.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
 
 
 def _as_seen(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
-    """The reasons along a path of visibility. Overwriting is not seeing, so such a step is one of a process."""
+    """Relabel the `ww` edges of a visibility path as process order, because overwriting does not imply visibility."""
     return tuple(Reason(each.before, each.after, PROCESS) if each.kind == WW else each for each in reasons)
 
 
 def _without_detours(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
-    """The reasons, with successive steps of one process as a single step."""
-    kept: list[Reason] = []
+    """Merge consecutive process order edges."""
+    merged: list[Reason] = []
     for each in reasons:
-        joined = kept and kept[-1].kind == each.kind == PROCESS
-        kept.append(Reason(kept.pop().before, each.after, PROCESS) if joined else each)
-    return tuple(kept)
+        joined = merged and merged[-1].kind == each.kind == PROCESS
+        merged.append(Reason(merged.pop().before, each.after, PROCESS) if joined else each)
+    return tuple(merged)
 
 
 def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
-    """The reasons, each after the ones that it rests on."""
+    """Yield the reasons recursively, each after the reasons that prove it."""
     for each in reasons:
         for proof in (each.via, *each.rivals):
             yield from flattened(proof)
@@ -184,7 +192,7 @@ def last_written(given: Transactions, t: int, key: Value) -> Value:
 
 
 def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
-    """The name of a cycle, and what else people call it."""
+    """Return the cycle's formal name and its common name, which may be ""."""
     kinds = [each.kind for each in reasons]
     missed = kinds.count(RW)
     used = {each.kind for each in flattened(reasons)}
@@ -208,7 +216,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
 
 
 def _name_of_single(reasons: Sequence[Reason]) -> str:
-    """What people call a cycle in which one transaction has missed one write."""
+    """Return the common name of a cycle with exactly one `rw` edge, or ""."""
     if len(reasons) != 2:
         return "causality violation" if {each.kind for each in reasons} <= {RW, WR, PROCESS} else ""
     missed, other = sorted(reasons, key=lambda each: each.kind != RW)
@@ -220,7 +228,10 @@ def _name_of_single(reasons: Sequence[Reason]) -> str:
 def reason_between(
     given: Transactions, before: int, after: int, missed: bool | None, way: Sequence[int] = ()
 ) -> Reason:
-    """Why one transaction comes before the other: `missed` says whether that is because it has not seen its write."""
+    """Find the reason for an edge.
+
+    `missed` is True to look for an `rw` edge, False to exclude one, and None for any. `way` proves an inferred edge.
+    """
     if way:
         return _implied(given, before, after, way)
     if not missed:
@@ -232,19 +243,25 @@ def reason_between(
                     if given.writers[version] == before:
                         return _of_key(given, before, after, WR, k, version - base + 1, 0)
     written, replaced = _last_writes(given, after), _first_reads(given, after)
-    newest = {k: inf if 0 in places else max(places) for k, places in written.items()}  # 0: nobody has read it
+    newest = {
+        k: inf if 0 in written_versions else max(written_versions) for k, written_versions in written.items()
+    }  # 0: never read.
     for step in range(given.first[before], given.last[before]):
         k, at = given.key[step], given.place[step]
         if at < 0 or k not in written:
             continue
         kind = RW if given.kind[step] == READ else WW
         if given.ordered[k] != UNORDERED:
-            wanted = newest[k] > at and missed in (None, kind == RW) and (kind == RW or at)
-            later = next((place for place in written[k] if not place or place > at), None) if wanted else None
+            is_applicable = newest[k] > at and missed in (None, kind == RW) and (kind == RW or at)
+            later = (
+                next((candidate for candidate in written[k] if not candidate or candidate > at), None)
+                if is_applicable
+                else None
+            )
         elif missed in (None, kind == RW) and (versions := _reported(given, k, at, written[k][-1])):
-            old, new = (given.elements_of(k)[place - 1] for place in (at, written[k][-1]))
+            old, new = (given.elements_of(k)[candidate - 1] for candidate in (at, written[k][-1]))
             return Reason(before, after, kind, given.key_named(k), old, new, versions=versions)
-        else:  # Only the first version is known to come before others, and what their own transactions had read.
+        else:  # A register write is known to follow only the initial value and the value that its transaction read.
             known = kind == RW and (not at or (k, at) in replaced)
             later = written[k][-1] if known else None
         if later is not None and (kind == RW or at) and missed in (None, kind == RW):
@@ -260,32 +277,37 @@ def _reported(given: Transactions, k: int, at: int, later: int) -> tuple[Value, 
     return (old, new) if old is not None and new is not None and rank(old) < rank(new) else ()
 
 
-def _implied(given: Transactions, before: int, after: int, way: Sequence[int]) -> Reason:
-    """The reason that only those transactions give that lead from one to another one, after which it follows."""
-    via = _without_detours([reason_between(given, *pair, missed=False) for pair in pairwise(way)])
-    missed = way[-1] == after
-    reader, writer, other = (before, way[0], after) if missed else (way[-1], after, before)
+def _implied(given: Transactions, before: int, after: int, path: Sequence[int]) -> Reason:
+    """Build the reason for an inferred edge from the path that proves it (see `Violation.ways`)."""
+    via = _without_detours([reason_between(given, *pair, missed=False) for pair in pairwise(path)])
+    missed = path[-1] == after
+    reader, writer, other = (before, path[0], after) if missed else (path[-1], after, before)
     written = _last_writes(given, other)
     for step in range(given.first[reader], given.last[reader]):
-        k, at = given.key[step], given.place[step]
-        if given.kind[step] == READ and at > 0 and k in written and given.writers[given.versions[k] + at - 1] == writer:
+        k, version = given.key[step], given.place[step]
+        if (
+            given.kind[step] == READ
+            and version > 0
+            and k in written
+            and given.writers[given.versions[k] + version - 1] == writer
+        ):
             values = given.elements_of(k)
-            found, new = values[at - 1], values[written[k][-1] - 1]
+            observed, new = values[version - 1], values[written[k][-1] - 1]
             if missed:
-                return Reason(before, after, RW, given.key_named(k), found, new, via=via)
-            return Reason(before, after, WW, given.key_named(k), new, found, reader, _as_seen(via))
-    raise AssertionError(way)
+                return Reason(before, after, RW, given.key_named(k), observed, new, via=via)
+            return Reason(before, after, WW, given.key_named(k), new, observed, reader, _as_seen(via))
+    raise AssertionError(path)
 
 
 def _first_reads(given: Transactions, t: int) -> set[tuple[int, int]]:
-    """What a transaction has read of each key before it wrote it."""
-    found, used = set(), set()
+    """Return (key number, version) for each key whose first step in the transaction is a read."""
+    reads, used = set(), set()
     for step in range(given.first[t], given.last[t]):
         k = given.key[step]
         if given.kind[step] == READ and k not in used:
-            found.add((k, given.place[step]))
+            reads.add((k, given.place[step]))
         used.add(k)
-    return found
+    return reads
 
 
 def _last_writes(given: Transactions, t: int) -> dict[int, list[int]]:
@@ -298,7 +320,7 @@ def _last_writes(given: Transactions, t: int) -> dict[int, list[int]]:
 
 
 def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, at: int, later: int) -> Reason:
-    """The reason that these versions of a key give, with a reader who has seen the order of two writes."""
+    """Build the reason for an edge from versions `at` and `later` of a key. A `ww` edge also gets a witness."""
     elements = given.elements_of(k)
     key = given.key_named(k)
     value = elements[at - 1] if at else None
@@ -311,7 +333,7 @@ def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, at:
 
 
 def _unread(given: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
-    """What the transaction appended and nobody has read."""
+    """Return the first element that the transaction appended to the key and that was never read."""
     written = (value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key))
     seen = {*map(canonical, elements)}
     return next(value for value in written if canonical(value) not in seen)
@@ -324,27 +346,29 @@ def _reader(given: Transactions, k: int, at: int) -> int:
 
 def _readers(given: Transactions, versions: Mapping[int, Set[int]]) -> dict[int, int]:
     """For each key, the first transaction that has read one of its versions, or a longer list."""
-    shortest = {k: min(places) for k, places in versions.items() if places}
-    found: dict[int, int] = {}
+    shortest = {k: min(key_versions) for k, key_versions in versions.items() if key_versions}
+    readers: dict[int, int] = {}
     for step in compress(count(), map(shortest.__contains__, given.key)):
-        k, place = given.key[step], given.place[step]
-        if given.kind[step] == READ and (place >= shortest[k] if given.ordered[k] == LIST else place in versions[k]):
-            found[k] = given.owner(step)
+        k, version = given.key[step], given.place[step]
+        if given.kind[step] == READ and (
+            version >= shortest[k] if given.ordered[k] == LIST else version in versions[k]
+        ):
+            readers[k] = given.owner(step)
             del shortest[k]
             if not shortest:
                 break
-    return found
+    return readers
 
 
 def _seen(given: Transactions, t: int) -> int:
-    """Who has read something that the transaction wrote."""
-    written = {k: {*places} - {0} for k, places in _last_writes(given, t).items()}
+    """Return a transaction that read one of the writes of `t`."""
+    written = {k: {*versions} - {0} for k, versions in _last_writes(given, t).items()}
     readers = _readers(given, written)
     return next(readers[k] for k in written if k in readers)
 
 
 def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
-    """The anomaly that one read shows, or the writes of one transaction."""
+    """Build the anomaly for a problem. For DUPLICATE, `step` is a key number instead of a step."""
     if problem == Problem.DUPLICATE:
         elements = given.elements_of(step)
         first = {canonical(value): at for at, value in reversed([*enumerate(elements)])}
@@ -360,13 +384,13 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
     if problem == Problem.INCOMPATIBLE:
         others = (_reader(given, k, len(elements)),)
     elif problem in (Problem.UNWRITTEN, Problem.ABORTED, Problem.INTERMEDIATE):
-        for place in range(1 if given.ordered[k] == LIST else at, at + 1):
-            writer = given.writers[base + place - 1]
-            wrong = (
+        for version in range(1 if given.ordered[k] == LIST else at, at + 1):
+            writer = given.writers[base + version - 1]
+            is_culprit = (
                 writer == UNWRITTEN if problem == Problem.UNWRITTEN else writer >= 0 and given.outcome[writer] == FAIL
             )
-            if wrong or (problem == Problem.INTERMEDIATE and place == at):
-                value, others = elements[place - 1], (writer,) if writer >= 0 else ()
+            if is_culprit or (problem == Problem.INTERMEDIATE and version == at):
+                value, others = elements[version - 1], (writer,) if writer >= 0 else ()
                 break
     elif problem == Problem.MISPLACED:
         others = (_reader(given, k, at),)

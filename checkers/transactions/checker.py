@@ -1,4 +1,4 @@
-"""Checkers of levels of isolation, for workloads and for `splitbrain check`."""
+"""The isolation level checker, for workloads and for `splitbrain check`."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -26,15 +26,15 @@ _UNSURE: Final = "it holds without the reads of transactions of unknown outcome,
 
 @dataclass(frozen=True)
 class Isolation:
-    """Judges whether transactions keep a level of isolation."""
+    """Checks whether transactions satisfy an isolation level."""
 
     level: str = STRICT
     echoed: bool = False
-    """Whether an answer must repeat the request. Otherwise the answer says what was done, as in files of Elle."""
+    """Whether a response must repeat the request's steps. Otherwise the response defines them, as in Elle's files."""
 
     @property
     def name(self) -> str:
-        """The level, as reports name what was checked."""
+        """The checker's name in reports, which is its level."""
         return self.level
 
     def signatures(self, history: History) -> Signatures:
@@ -42,12 +42,12 @@ class Isolation:
         return {**declared, "txn": Signature(mismatch=invented)} if self.echoed else declared
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        """Judge the transactions of a history. The budget limits the searches that registers need."""
+        """Check the history's transactions. The budget limits the searches that registers need."""
         *_, verdict = self.stages(history, budget)
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdict, and then the verdict with evidence. Without times, it is about the order of sessions."""
+        """Yield the verdict, then again with any counterexamples. Without times, session order replaces real time."""
         if history.labels.times != "none":
             return self._stages(history, budget)
         return map(_with_timed_levels, replace(self, level=without_time(self.level))._stages(history, budget))
@@ -55,18 +55,18 @@ class Isolation:
     def _stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         clock = Deadline(budget)
         try:
-            found, verdict = self._with_unknown_outcomes(history, clock)
+            result, verdict = self._with_unknown_outcomes(history, clock)
         except TooLongError:
             yield Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_NO_TIME}")
             return
         yield verdict
-        if found.levels[self.level].anomaly:
+        if result.levels[self.level].anomaly:
             from .evidence import evidence_of
 
-            yield replace(verdict, evidence=evidence_of(found, self.level, history))
+            yield replace(verdict, evidence=evidence_of(result, self.level, history))
 
     def _with_unknown_outcomes(self, history: History, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
-        """The verdict, for which a transaction of unknown outcome has either all of its reads and writes, or none."""
+        """Check the history, counting either all or none of the reads and writes of each indeterminate transaction."""
         with without_collector():
             given = transactions_of(history, clock.spent)
         if not given.unsure or self.level == UNCOMMITTED:
@@ -74,41 +74,41 @@ class Isolation:
         from .unknown_outcomes import cases, with_seen_commits
 
         history, given = with_seen_commits(history, given, clock.spent)
-        found, verdict = self._decided(history, given, clock)
+        result, verdict = self._decided(history, given, clock)
         if verdict.validity is not Validity.VALID:
-            return found, verdict
+            return result, verdict
         for case in cases(history, given):
             of_case = self._decided(case, transactions_of(case, clock.spent), clock)
             if of_case[1].validity is Validity.VALID:
                 return of_case
             verdict = Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_UNSURE}")
-        return found, verdict
+        return result, verdict
 
     def _decided(self, history: History, given: Transactions, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
-        """The verdict of the graphs, or of a slower method if values were written twice."""
+        """Decide by dependency graphs, and fall back to slower methods if needed, as with repeated values."""
         levels = [level for level in (*LEVELS, self.level) if history.labels.times != "none" or not keeps_time(level)]
         with without_collector():
-            found = judge(given, levels, self.level, clock.spent)
-            verdict = verdict_of(found, self.level)
-        if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not found.anomalies and not clock.spent():
+            result = judge(given, levels, self.level, clock.spent)
+            verdict = verdict_of(result, self.level)
+        if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not result.anomalies and not clock.spent():
             verdict = _by_linearizability(history, given, verdict, clock.left())
         if verdict.validity is Validity.UNKNOWN and given.omitted and not given.expanded and not clock.spent():
             with without_collector():
                 opened = judge(with_open_reads(history), levels, self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
-                found, verdict = opened, verdict_of(opened, self.level)
+                result, verdict = opened, verdict_of(opened, self.level)
         if verdict.validity is Validity.UNKNOWN and given.omitted and clock.spent():  # the slower methods might decide
             verdict = replace(verdict, reason=verdict.reason.replace(given.omitted, "the time ran out"))
-        return found, verdict
+        return result, verdict
 
 
 def isolation(level: str = STRICT) -> Checker:
-    """A checker of whether transactions keep a level of isolation. Raises UsageError for one that nobody knows."""
+    """Return a checker for an isolation level. Raise UsageError for an unknown level."""
     return Isolation(level_named(level))
 
 
 def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
-    """What a checker of one level says, given the verdicts by level."""
+    """Convert the results for all levels to the checker's verdict on one level."""
     given, own = found.transactions, found.levels[level]
     count = given.outcome.count(OK)
     validity, reason = own.validity, found.headline
@@ -135,7 +135,7 @@ def _has_reads(given: Transactions) -> bool:
 
 
 def _with_timed_levels(verdict: Verdict) -> Verdict:
-    """The verdict on a history without times, with the levels that need them: they are violated, or unknown."""
+    """Add the real-time levels for a history without times. Each is unknown unless its session variant is violated."""
     levels: Any = verdict.details.get("levels")
     if not levels:
         return verdict
@@ -159,37 +159,37 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
             return unknown
         operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
     model, proven = multi_register(), without_time(STRICT) if history.labels.times == "none" else STRICT
-    found = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
-    if found.validity is Validity.VALID and not given.revisions:
+    result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
+    if result.validity is Validity.VALID and not given.revisions:
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))
-        levels = {name: {"verdict": found.validity, "reason": "", "anomaly": None} for name in held}
+        levels = {name: {"verdict": result.validity, "reason": "", "anomaly": None} for name in held}
         return Verdict(
             unknown.checker,
-            found.validity,
+            result.validity,
             f"{in_words(proven)} holds for {given.outcome.count(OK):,} transactions",
             details={"levels": levels},
         )
-    if found.validity is Validity.INVALID and unknown.checker == proven:
+    if result.validity is Validity.INVALID and unknown.checker == proven:
         why = unknown.reason.partition(" because ")[2]
         return replace(
-            found, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
+            result, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
-    if found.validity is Validity.UNKNOWN and given.omitted:
+    if result.validity is Validity.UNKNOWN and given.omitted:
         limit = "the search reached its limit: increase --time or --memory, or write each value only once"
         return replace(unknown, reason=unknown.reason.replace(given.omitted, limit))
     return unknown
 
 
-def _details(found: IsolationVerdict) -> Mapping[str, object]:
+def _details(result: IsolationVerdict) -> Mapping[str, object]:
     """For `results.json` and `--json`: levels, anomalies, and the operations that show them."""
-    rows = found.transactions.rows
+    rows = result.transactions.rows
     return {
         "levels": {
             name: {"verdict": each.validity, "reason": each.reason, "anomaly": each.anomaly and each.anomaly.name}
-            for name, each in found.levels.items()
+            for name, each in result.levels.items()
         },
         "findings": [
             {"anomaly": name, "value": each.key, "operations": [rows[t] for t in each.transactions]}
-            for name, each in found.anomalies.items()
+            for name, each in result.anomalies.items()
         ],
     }

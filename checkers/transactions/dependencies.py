@@ -26,14 +26,13 @@ from splitbrain.histories.transactions.problems import Problem
 
 
 class Edges(Struct, frozen=True):
-    """Pairs of nodes, the one that comes first and the other."""
+    """Directed edges, as parallel arrays of nodes."""
 
     source: "array[int]"
     target: "array[int]"
 
     @classmethod
     def of(cls, pairs: Collection[tuple[int, int]]) -> "Edges":
-        """The pairs in two columns."""
         return cls(array("i", [a for a, _ in pairs]), array("i", [b for _, b in pairs]))
 
     def __len__(self) -> int:
@@ -41,13 +40,17 @@ class Edges(Struct, frozen=True):
 
 
 class Dependencies(Struct, frozen=True):
-    """Between transactions: `writes` (who wrote the next version), `reads` (who read a version), `overwrites` (who
-    replaced, or appended to, a version that was read).
+    """The dependency edges between transactions.
 
-    There may be more `nodes` than transactions: whoever read the whole list comes before such a hub, and whoever
-    appended what nobody has read comes after it. `happened` says which transactions took effect. `problems` are those
-    of single steps: Problem, transaction, step. `unread` has the transactions that wrote versions of which nobody
-    knows the order, key by key: groups of more than one.
+    Attributes:
+        nodes: The number of transactions plus hubs. A *hub* is an auxiliary node between the readers of a list's
+            longest version and the writers of its unread appends.
+        happened: Whether each transaction took effect.
+        writes: The `ww` edges, from the writer of a version to the writer of the next.
+        reads: The `wr` edges, from the writer of a version to its readers.
+        overwrites: The `rw` edges, from the readers of a version to the writer of the next.
+        problems: Flattened (Problem, transaction, step) triples.
+        unread: The writers of unread appends, whose order is unknown, for each key that has at least two.
     """
 
     nodes: int
@@ -70,13 +73,13 @@ class _Search:
         self.problems = array("i", given.odd)
         self.happened = _happened(given)
         self.replaced = bytearray(len(given.writers))
-        """Of each version, whether its own transaction went on to write the key."""
+        """For each version, whether the same transaction wrote the key again."""
         self.unread: dict[int, list[int]] = {}
-        """Who appended to each list what nobody has read."""
+        """For each list, the writers of appends that were never read."""
         self.full: dict[int, list[int]] = {}
-        """Who has read all of a list that was appended to later."""
+        """For each list with unread appends, the readers of its longest version."""
         self.dirty = [NEVER] * len(given.ordered)
-        """How many elements of each list come before the first that was aborted, or that nobody wrote."""
+        """For each list, the number of elements before the first aborted or unwritten one."""
         self.before: tuple[list[int], list[int]] = [], []
         self.seen: tuple[list[int], list[int]] = [], []
         self.after: tuple[list[int], list[int]] = [], []
@@ -95,19 +98,19 @@ class _Search:
         return Dependencies(nodes, self.happened, writes, reads, overwrites, _sorted(self.problems), unread)
 
     def _order_writes(self) -> None:
-        """Who wrote a version comes before who wrote the next."""
+        """Add a `ww` edge between the writers of consecutive versions of each list."""
         versions, writers, happened = self.given.versions, self.given.writers, self.happened
         source, target = self.before
         for k, (first, last) in enumerate(pairwise(versions)):
             if self.given.ordered[k] == UNORDERED:
                 continue
-            clean = False
+            has_dirty = False
             before = -1
-            for place in range(first, last):
-                writer = writers[place]
+            for index in range(first, last):
+                writer = writers[index]
                 if writer < 0 or not happened[writer]:
-                    if writer != AMBIGUOUS and not clean:
-                        self.dirty[k], clean = place - first, True
+                    if writer != AMBIGUOUS and not has_dirty:
+                        self.dirty[k], has_dirty = index - first, True
                     continue
                 if before != writer and before >= 0:
                     source.append(before)
@@ -115,41 +118,41 @@ class _Search:
                 before = writer
 
     def _own_writes(self) -> None:
-        """Find versions that their own transaction replaced, and appends that nobody has read."""
+        """Find intermediate versions and misordered appends, and order unread appends after each list's last writer."""
         given, happened = self.given, self.happened
-        kind, key, place, versions = given.kind, given.key, given.place, given.versions
+        kind, key, step_versions, versions = given.kind, given.key, given.place, given.versions
         writer, latest = [-1] * len(given.ordered), [0] * len(given.ordered)
         for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
             for step in range(first, last):
                 if kind[step] == READ:
                     continue
-                k, at = key[step], place[step]
+                k, version = key[step], step_versions[step]
                 if writer[k] == t:
                     before = latest[k]
                     if before and happened[t]:
                         self.replaced[versions[k] + before - 1] = 1
-                    if at and (not before or at <= before) and happened[t] and given.ordered[k] != UNORDERED:
+                    if version and (not before or version <= before) and happened[t] and given.ordered[k] != UNORDERED:
                         self.problems.extend((Problem.MISPLACED, t, step))
-                writer[k], latest[k] = t, at
-                if not at and happened[t]:
-                    some = self.unread.setdefault(k, [])
-                    if not some or some[-1] != t:
-                        some.append(t)
+                writer[k], latest[k] = t, version
+                if not version and happened[t]:
+                    unread_writers = self.unread.setdefault(k, [])
+                    if not unread_writers or unread_writers[-1] != t:
+                        unread_writers.append(t)
         source, target = self.before
-        for k, some in self.unread.items():
+        for k, unread_writers in self.unread.items():
             own = reversed(given.writers[versions[k] : versions[k + 1]])
             end = next((writer for writer in own if writer >= 0 and happened[writer]), -1)
             if end < 0:
                 continue
-            for t in some:
+            for t in unread_writers:
                 if t != end:
                     source.append(end)
                     target.append(t)
 
     def _follow_reads(self) -> None:
-        """Who wrote a version comes before who read it, and that one before who wrote the next."""
+        """Add the `wr` and `rw` edges of each committed read, and record its problems."""
         given, happened, replaced, dirty = self.given, self.happened, self.replaced, self.dirty
-        kind, key, place, versions, ordered = given.kind, given.key, given.place, given.versions, given.ordered
+        kind, key, step_versions, versions, ordered = given.kind, given.key, given.place, given.versions, given.ordered
         writers, problems = given.writers, self.problems
         seen_source, seen_target = self.seen
         after_source, after_target = self.after
@@ -158,10 +161,11 @@ class _Search:
         for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
             if given.outcome[t] != OK:
                 continue
-            once = last - first == 1 or len({*key[first:last]}) == last - first  # then nothing can contradict itself
+            # A transaction that uses each key once cannot contradict itself.
+            keys_are_distinct = last - first == 1 or len({*key[first:last]}) == last - first
             for step in range(first, last):
-                k, at = key[step], place[step]
-                if once:
+                k, at = key[step], step_versions[step]
+                if keys_are_distinct:
                     if kind[step] == WRITE:
                         continue
                 elif user[k] != t:
@@ -174,7 +178,7 @@ class _Search:
                     continue
                 if at < 0:
                     continue
-                if not once:
+                if not keys_are_distinct:
                     outside = at
                     if own[k]:
                         outside = at - own[k] if ordered[k] == LIST else known[k]
@@ -191,7 +195,9 @@ class _Search:
                     ):
                         self._find_dirty(t, step, k, at)
                     if writer == t:
-                        if not any(kind[s] == WRITE and key[s] == k and place[s] == at for s in range(first, step)):
+                        if not any(
+                            kind[s] == WRITE and key[s] == k and step_versions[s] == at for s in range(first, step)
+                        ):
                             problems.extend((Problem.FUTURE, t, step))
                     elif writer >= 0 and happened[writer]:
                         if replaced[version - 1]:
@@ -209,19 +215,19 @@ class _Search:
                     self.full.setdefault(k, []).append(t)
 
     def _find_dirty(self, t: int, step: int, k: int, at: int) -> None:
-        """Say which elements should not have been read: those of a list, or the one value of a register."""
+        """Record a problem if the read returned an unwritten or aborted value."""
         base = self.given.versions[k]
         begin = self.dirty[k] if self.given.ordered[k] == LIST else at - 1
-        found = {self.given.writers[base + place] for place in range(begin, at)}
-        if UNWRITTEN in found:
+        writers = {self.given.writers[base + index] for index in range(begin, at)}
+        if UNWRITTEN in writers:
             self.problems.extend((Problem.UNWRITTEN, t, step))
-        if any(writer >= 0 and writer != t and not self.happened[writer] for writer in found):
+        if any(writer >= 0 and writer != t and not self.happened[writer] for writer in writers):
             self.problems.extend((Problem.ABORTED, t, step))
 
     def _link(self, readers: list[int], writers: list[int], nodes: int) -> int:
-        """Let who read the whole list come before who appended what nobody has read; how many nodes there are then.
+        """Add `rw` edges from all readers to all writers, and return the new node count.
 
-        That takes few edges: through someone who did both, or else through a node of its own.
+        To keep the edge count linear, they pass through a transaction that is in both groups, or through a new hub.
         """
         source, target = self.after
         if len(writers) == 1 or len(readers) <= 1:
@@ -243,7 +249,7 @@ def _sorted(problems: "array[int]") -> "array[int]":
 
 
 def _happened(given: Transactions) -> "array[int]":
-    """Which transactions took effect: those that were ok, and those of unknown outcome of which somebody read."""
+    """Mark the transactions that took effect: the acknowledged ones, and indeterminate ones whose writes were read."""
     happened = array("B", [outcome == OK for outcome in given.outcome])
     if INFO not in given.outcome:
         return happened

@@ -1,4 +1,4 @@
-"""The dependencies of transactions as a graph of networkx, for a user's own questions. No check loads this module."""
+"""Exports transaction dependencies as a networkx graph for custom analysis. No check loads this module."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -79,7 +79,7 @@ def _of_lists(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
 
 
 def _of_registers(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
-    """A write follows the initial value, the value that its transaction read, and lower versions of the database."""
+    """Yield register edges. A write follows the initial value, its transaction's read, and lower reported versions."""
     registers = Registers(given, found)
     orders = [*registers.reported]
     orders += [(k, INITIAL, t) for k, writers in registers.writers.items() for t in writers]

@@ -1,4 +1,4 @@
-"""Converts anomalies to the evidence that reports show: operations, sentences and a cycle."""
+"""Converts anomalies to the counterexamples in reports: operations, an explanation and a cycle."""
 
 from collections.abc import Hashable, Set
 from typing import Any, Final
@@ -19,11 +19,11 @@ from .steps import operations_at
 from .verdict import IsolationVerdict
 
 LONG: Final = 4
-"""Of a transaction with more steps, reports show only the steps on keys that the sentences name."""
+"""If a transaction has more steps than this, reports show only its scans and its steps on relevant keys."""
 
 
 def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[Evidence, ...]:
-    """Each anomaly that the level forbids, with the operations of the history that the transactions are."""
+    """Return a counterexample for each anomaly that the level forbids."""
     forbidden = {level, *weaker(level)}
     anomalies = {
         each.anomaly.name: each.anomaly for name, each in found.levels.items() if each.anomaly and name in forbidden

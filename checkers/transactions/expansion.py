@@ -1,9 +1,11 @@
 """Rewrites deletes, scans and conditional writes as reads and writes of registers.
 
-A delete writes a value of its own. A read of an absent key may have seen the initial state or any delete, and a key
-that a predicate left out may also hold any value that fails it. If only one write explains a read, the read gets its
-value. Otherwise it is an open read, for which the checker has to choose a writer. The step `exists` is the opposite
-of an absence: it may have seen any write of a value that meets its predicate.
+A delete writes a unique tombstone. A read of an absent key may have observed the initial state or any delete. A key
+that a predicate excluded may also hold any value that fails the predicate. Conversely, an `exists` step may have
+observed any value that satisfies its predicate.
+
+If exactly one write explains a read, the read gets that write's value. If several do, it becomes an open read, for
+which the checker must choose a writer.
 """
 
 from collections import Counter, defaultdict
@@ -30,7 +32,7 @@ _NO_ROW: Final = Impossible("row nobody wrote", "found a row of", "that no write
 
 
 class _Matched(Struct, frozen=True):
-    """Stands for the value of a row that was there and met these comparisons."""
+    """A placeholder for the unknown value of a row that existed and satisfied these comparisons."""
 
     comparisons: tuple[Comparison, ...] = ()
 
@@ -40,7 +42,7 @@ _VAGUE: Final = (Unmatched, _Matched)
 
 
 class Expansion:
-    """The `steps` of each transaction as reads and writes. `omitted` says why some are not judged in full."""
+    """The `steps` of each transaction as reads and writes. `omitted` is the reason if some cannot be fully checked."""
 
     def __init__(
         self,
@@ -66,26 +68,26 @@ class Expansion:
         self._number_writes(plain)
         keys = self._keys(plain)
         self.unclear = {key for key, _ in self.repeated} | {key for key in keys if self._first(key) is not None}
-        """The keys of which a read may not identify its writer."""
+        """The keys for which a read may not identify its writer."""
         self.again = {key for key, value in self.repeated if value is not None}
         self.open: dict[tuple[Value, Hashable], AmbiguousRead] = {}
         self.inserted = {key for own in plain for key in _written_blindly(own)}
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
         for t, own in enumerate(until_spent(plain, spent)):
-            found: list[Any] = []
+            expanded: list[Any] = []
             for step in own:
                 if step[0] == SCAN:
-                    found += scans.reads(step[1], step[2], rows[t])
+                    expanded += scans.reads(step[1], step[2], rows[t])
                 elif step[0] == EXISTS:
-                    found += self._existence(step[1], step[2], rows[t]) if outcomes[t] == OK else ()
+                    expanded += self._existence(step[1], step[2], rows[t]) if outcomes[t] == OK else ()
                 else:
-                    found.append(step)
-            self.steps.append(self._identified(t, found) if outcomes[t] == OK else found)
+                    expanded.append(step)
+            self.steps.append(self._identified(t, expanded) if outcomes[t] == OK else expanded)
         self.omitted = scans.omitted or self.omitted
 
     def _existence(self, key: Value, where: Value, operation: int) -> list[Any]:
-        """The read that says that a key had a row which met the predicate. None if the history lacks its origin."""
+        """Convert an `exists` step to a read. Return no step if the history does not show where the row came from."""
         if self.initial is None and key not in self.inserted:
             why = f"operation {operation} found a row of key {format_model_value(key)}, which was never inserted"
             self.omitted = self.omitted or f"{why} (specify the initial rows with --initial)"
@@ -106,7 +108,7 @@ class Expansion:
         return None if first == () else first
 
     def _repeated(self, plain: Sequence[Any]) -> set[tuple[Value, Hashable]]:
-        """Keys with the values that they held more than once. Absence counts as held at first."""
+        """Return the (key, value) pairs that occur more than once, counting the initial value and every delete."""
         written = Counter(
             (step[1], canonical(step[2]))
             for steps, outcome in zip(plain, self.outcomes, strict=True)
@@ -125,7 +127,7 @@ class Expansion:
                     self.writes[step[1]].append((t, steps[at][2]))
 
     def _keys(self, plain: Sequence[Any]) -> set[Value]:
-        """The keys that a scan could miss. The keys of first values are texts, also where they stand for numbers."""
+        """Return the keys that a scan could miss. Initial values have string keys, which may represent integers."""
         keys = {*self.writes, *self.lists}
         if self.initial is None:
             return keys
@@ -135,100 +137,108 @@ class Expansion:
         return keys | {int(name) if name.removeprefix("-").isdecimal() and not has_texts else name for name in others}
 
     def _identified(self, t: int, steps: list[Any]) -> list[Any]:
-        """The steps, in which each read has the value of one write or is open."""
+        """Resolve each ambiguous read to the value of a single write, or to an open read."""
         unclear = self.unclear
         doubtful = [
-            at
-            for at, step in enumerate(steps)
+            index
+            for index, step in enumerate(steps)
             if (step[1] in unclear if step[2] is None else step[1] in self.again or type(step[2]) in _VAGUE)
             and step[0] in READS
             and (step[2] is None or self._is_doubtful(step))
         ]
         if not doubtful:
             return steps
-        given, keys = [*steps], [step[1] for step in steps]
-        places: dict[Value, list[int]] = defaultdict(list)
+        original, keys = [*steps], [step[1] for step in steps]
+        positions: dict[Value, list[int]] = defaultdict(list)
         if len({*keys}) < len(keys):
-            for at, key in enumerate(keys):
-                places[key].append(at)
-        for at in doubtful:
-            f, key, found = given[at][:3]
-            if key in self.lists and found is None:
+            for index, key in enumerate(keys):
+                positions[key].append(index)
+        for index in doubtful:
+            f, key, result = original[index][:3]
+            if key in self.lists and result is None:
                 continue
-            if len(places.get(key, ())) <= 1:
-                steps[at] = f, key, self._chosen(t, key, found)
+            if len(positions.get(key, ())) <= 1:
+                steps[index] = f, key, self._chosen(t, key, result)
                 continue
-            own, read = self._known(given, places[key], at)
-            fitting = [each for each in own[::-1] or read if self._explains(each, found)]
-            if fitting and type(found) is _Matched and not (own or self.phantoms):
-                steps[at] = f, key, self._chosen(t, key, found)  # under read committed, an update finds the latest row
+            own, read = self._known(original, positions[key], index)
+            fitting = [each for each in own[::-1] or read if self._explains(each, result)]
+            if fitting and type(result) is _Matched and not (own or self.phantoms):
+                steps[index] = (
+                    f,
+                    key,
+                    self._chosen(t, key, result),
+                )  # under read committed, an update finds the latest row
                 continue
-            value = fitting[0] if fitting else self._chosen(t, key, found)
-            steps[at] = (
+            value = fitting[0] if fitting else self._chosen(t, key, result)
+            steps[index] = (
                 f,
                 key,
                 replace(value, is_internal=True) if type(value) is AmbiguousRead and (own or read) else value,
             )
-        if self.lists and any(type(given[at][2]) in _VAGUE and given[at][1] in self.lists for at in doubtful):
+        if self.lists and any(
+            type(original[index][2]) in _VAGUE and original[index][1] in self.lists for index in doubtful
+        ):
             self.omitted = self.omitted or "predicates on lists are not checked"
-            return [new for new, old in zip(steps, given, strict=True) if type(old[2]) not in _VAGUE]
+            return [new for new, old in zip(steps, original, strict=True) if type(old[2]) not in _VAGUE]
         return steps
 
     def _is_doubtful(self, read: Any) -> bool:
-        _, key, found = read[:3]
-        if found is None:
+        _, key, result = read[:3]
+        if result is None:
             return key in self.unclear
-        return type(found) in _VAGUE or (key, canonical(found)) in self.repeated
+        return type(result) in _VAGUE or (key, canonical(result)) in self.repeated
 
-    def _known(self, steps: Sequence[Any], places: Sequence[int], at: int) -> tuple[list[Any], list[Any]]:
+    def _known(self, steps: Sequence[Any], positions: Sequence[int], index: int) -> tuple[list[Any], list[Any]]:
         """The values that a transaction wrote to a key before this step, and those that it read before any write."""
-        writes = [each for each in places if steps[each][0] not in READS]
-        reads = [steps[each] for each in places if not writes or each < writes[0]]
-        return [steps[each][2] for each in writes if each < at], [s[2] for s in reads if not self._is_doubtful(s)]
+        writes = [each for each in positions if steps[each][0] not in READS]
+        reads = [steps[each] for each in positions if not writes or each < writes[0]]
+        return [steps[each][2] for each in writes if each < index], [s[2] for s in reads if not self._is_doubtful(s)]
 
-    def _explains(self, written: object, found: object) -> bool:
+    def _explains(self, written: object, observed: object) -> bool:
         """Whether a read of this write gives this result."""
         value = recorded(written)
-        if not isinstance(found, Unmatched | _Matched):
-            return same(value, found)
-        result = value is not None and meets(found.comparisons, value)
+        if not isinstance(observed, Unmatched | _Matched):
+            return same(value, observed)
+        result = value is not None and meets(observed.comparisons, value)
         if result is None:
             self.omitted = self.omitted or f"a predicate is not checked on the value {format_model_value(value)[:80]}"
-        return result is not False if type(found) is _Matched else not result
+        return result is not False if type(observed) is _Matched else not result
 
-    def _chosen(self, t: int, key: Value, found: Any) -> Any:
-        """The only write of another transaction that explains a read, or an open read if there are several."""
-        read = self.open.get((key, canonical(found)))
+    def _chosen(self, t: int, key: Value, observed: Any) -> Any:
+        """Return the value of the only other transaction that explains a read, or an open read if there are several."""
+        read = self.open.get((key, canonical(observed)))
         if read is None:
             last = {INITIAL: self._first(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
-            writers = {writer: value for writer, value in last.items() if self._explains(value, found)}
-            read = AmbiguousRead(None if type(found) in _VAGUE else found, writers, exists=type(found) is _Matched)
-            self.open[key, canonical(found)] = read
+            writers = {writer: value for writer, value in last.items() if self._explains(value, observed)}
+            read = AmbiguousRead(
+                None if type(observed) in _VAGUE else observed, writers, exists=type(observed) is _Matched
+            )
+            self.open[key, canonical(observed)] = read
         if len(read.writers) - (t in read.writers) > 1:
             return read
         for writer, value in read.writers.items():
             if writer != t:
                 return value
-        # The read is wrong. An aborted, intermediate or future write tells how.
+        # The read is a violation. Prefer an aborted, intermediate or future write, which identifies the anomaly.
         unwritten = _NO_ROW if read.exists else read.value
-        return next((value for _, value in self.writes[key] if self._explains(value, found)), unwritten)
+        return next((value for _, value in self.writes[key] if self._explains(value, observed)), unwritten)
 
 
 def _written_blindly(steps: Sequence[Any]) -> Iterator[Value]:
     """The keys that a transaction may have inserted: it wrote them without having found their rows."""
-    found = set()
+    existing = set()
     for step in steps:
         if step[0] == EXISTS:
-            found.add(step[1])
-        elif step[0] in (*WRITES, APPEND) and step[2] is not None and step[1] not in found:
+            existing.add(step[1])
+        elif step[0] in (*WRITES, APPEND) and step[2] is not None and step[1] not in existing:
             yield step[1]
 
 
 def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any]:
-    """The steps with deletes and conditional writes as plain writes, and without reads that have no answer."""
+    """Convert deletes and conditional writes to plain writes, and drop reads that have no result."""
     rows = None
     for step in steps:
-        if type(step[1]) is not int and step[0] != SCAN:  # a dictionary would take 1, 1.0 and true for one key
+        if type(step[1]) is not int and step[0] != SCAN:  # A dictionary would merge 1, 1.0 and true.
             step = (step[0], key_of(step[1]), *step[2:])
         f, key, value = step[:3]
         if f == SCAN:
@@ -251,7 +261,7 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
                 "a value that it returned as a read before it",
                 row,
             )
-        elif f == DELETE:  # one that removed nothing has only looked
+        elif f == DELETE:  # A delete that removed nothing is a read.
             yield ("r", key, None) if value in (False, 0) and outcome == OK else ("w", key, None, *step[3:])
         elif outcome == OK or f not in READS:
             yield (f, key, None) if value == () and f != APPEND else step

@@ -1,8 +1,11 @@
-"""Explains why a few transactions have no order of writes, as one cycle whose inferred edges carry their own proofs.
+"""Explains a tangle as a single cycle whose inferred edges carry their own proofs.
 
-Two rules put the write of A to a key before that of B: A started before B committed, or A committed before a reader
-of B's value started. A third puts an open read before a write that does not explain it, if each write that does is
-older than that one or too late for the read. The rules are applied until the graph has a cycle.
+These rules are applied until the graph has a cycle. For transactions A and B that write the same key:
+
+1. A's write precedes B's if A started before B committed.
+2. A's write precedes B's if A committed before a reader of B's value started.
+3. An open read precedes a write that does not explain it, if each of its rivals is older than that write or too late
+   for the read.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -21,9 +24,9 @@ from .registers import Registers, WriteOrder
 def inferred_cycle(
     registers: Registers, graph: Graph, some: Sequence[int], spent: Callable[[], bool], *, sessions: bool
 ) -> tuple[Reason, ...]:
-    """A cycle among these transactions; none if the rules do not suffice, or once `spent()` is true.
+    """Return a cycle among the transactions `some`, or () if the rules do not suffice or time runs out.
 
-    With `sessions`, processes keep their order.
+    With `sessions`, process order is included.
     """
     inference = _Inference(registers, graph, some, sessions=sessions)
     while not spent():
@@ -53,7 +56,7 @@ class _Miss(Struct, frozen=True):
     key: int
     paths: list[list[int]]
     by_time: list[tuple[int, int]]
-    """The same for rivals that real time alone rules out."""
+    """The real-time precedences that rule out the remaining rivals."""
 
 
 _Trees: TypeAlias = dict[int, dict[int, int]]
@@ -84,13 +87,13 @@ class _Inference:
             for writer in (writers[k] if reader in self.after else ())
             if writer != reader and writer not in rivals
         ]
-        """Open reads, each with a writer that does not explain it and those that do."""
+        """(key, open reader, a writer that does not explain the read, the writers that do)."""
         self.explained: dict[tuple[int, int], Reason] = {}
 
     def tree(self, root: int) -> dict[int, int]:
         """For each node that the root reaches, its predecessor on a shortest path."""
         parents: dict[int, int] = {}
-        for node in (queue := [root]):  # which grows
+        for node in (queue := [root]):  # The loop extends the queue.
             new = [other for other in self.after[node] if other not in parents]
             parents.update(dict.fromkeys(new, node))
             queue += new
@@ -109,12 +112,12 @@ class _Inference:
 
     def by_open_reads(self, trees: _Trees) -> bool:
         """Add the edges from open reads to the writes that they missed. Returns whether there were new ones."""
-        found = False
+        has_new_edges = False
         for k, reader, writer, rivals in self.reads:
             edges = self.after[reader]
             if writer + self.commit not in edges and (miss := self._miss(trees, k, reader, writer, rivals)):
-                edges[writer + self.commit], found = miss, True
-        return found
+                edges[writer + self.commit], has_new_edges = miss, True
+        return has_new_edges
 
     def _miss(self, trees: _Trees, k: int, reader: int, writer: int, rivals: Collection[int]) -> _Miss | None:
         miss = _Miss(k, [], [])

@@ -1,6 +1,6 @@
-"""Runs the expensive functions in native code if it was built, and else in Python. Both give the same answers.
+"""Dispatches the expensive functions to native code if it was built, or to their Python equivalents.
 
-The environment variable SPLITBRAIN_KERNEL=python turns native code off.
+The environment variable SPLITBRAIN_KERNEL=python disables native code.
 """
 
 from array import array
@@ -26,11 +26,11 @@ else:
 
 
 def dependencies(given: Transactions) -> Dependencies:
-    """What must come before what."""
+    """Find the dependency edges between transactions."""
     if not NATIVE:
         return finding.dependencies(given)
     nodes, happened, *edges, problems, unread, ends = _transactions.dependencies(_columns(given))
-    writes, reads, overwrites = (Edges(*map(_numbers, edges[place : place + 2])) for place in (0, 2, 4))
+    writes, reads, overwrites = (Edges(*map(_numbers, edges[offset : offset + 2])) for offset in (0, 2, 4))
     groups = _numbers(unread)
     return Dependencies(
         nodes,
@@ -44,7 +44,7 @@ def dependencies(given: Transactions) -> Dependencies:
 
 
 def schedule(graph: Graph) -> "array[int] | None":
-    """The nodes that come too late for their transaction's return; None if there is a cycle."""
+    """Return the commit nodes that are forced past their transaction's return, or None if there is a cycle."""
     if not NATIVE:
         return precedence.schedule(graph)
     late = _transactions.schedule(*_packed(graph))
@@ -57,14 +57,14 @@ def short_cycle(graph: Graph) -> "array[int]":
 
 
 def overtaking(graph: Graph, late: "array[int]") -> "array[int]":
-    """A short path of nodes in their order, though the last had returned before the first was called."""
+    """Return a short path that contradicts real time: its last transaction returned before its first was called."""
     if not NATIVE:
         return precedence.overtaking(graph, late)
     return _numbers(_transactions.overtaking(_packed(graph), late, precedence.STEPS))
 
 
 def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
-    """All transactions of a graph without cycles, by their returns as far as the edges allow."""
+    """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
     if not NATIVE:
         return precedence.chronological(graph, return_)
     return _numbers(_transactions.chronological(_packed(graph), return_))
@@ -73,9 +73,9 @@ def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
 def missed(
     given: Transactions, found: Dependencies, order: "array[int]", previous: "array[int]", *, closed: bool
 ) -> "array[int]":
-    """Transactions of which each sees the one before, while the last misses a write of the first; none if all is well.
+    """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
 
-    Raises TooLongError.
+    The path is empty if there is no violation. Raise TooLongError at the step limit.
     """
     if not NATIVE:
         return array("i", visibility.Visibility(given, found, order, previous, closed=closed).missed())

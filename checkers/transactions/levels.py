@@ -16,7 +16,7 @@ UNCOMMITTED: Final = "read-uncommitted"
 MONOTONIC: Final = "monotonic-atomic-view"
 REPEATABLE: Final = "adya-repeatable-read"
 OF_ITEMS: Final = frozenset((MONOTONIC, REPEATABLE))
-"""The levels that ask no more than read committed of the keys that a scan did not return."""
+"""The levels that require only read committed for the keys that a scan did not return."""
 
 IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
     "read-uncommitted": (),
@@ -35,13 +35,14 @@ IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
     "strong-session-serializable": ("serializable", "strong-session-snapshot-isolation"),
     STRICT: ("strong-session-serializable", "strong-snapshot-isolation"),
 }
-"""Each level, the weakest first, with those next below it."""
+"""Each level, weakest first, with the levels that it directly implies."""
 
 EVERY: Final = tuple(IMPLIES)
 
 LEVELS: Final = tuple(level for level in EVERY if level not in (UNCOMMITTED, *OF_ITEMS))
-"""The levels that are judged if none is named. Hardly a database promises no more than read uncommitted, and only
-scans tell repeatable read from serializable."""
+"""The levels that are checked by default. Few databases guarantee only read uncommitted, and only scans distinguish
+repeatable read from serializable.
+"""
 
 VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
 """The levels that are defined by the writes that a transaction must see."""
@@ -63,7 +64,7 @@ MEANINGS: Final[Mapping[str, str]] = {
     "strong-session-serializable": "serializable, respecting each process's order",
     STRICT: "serializable, respecting real-time order",
 }
-"""The promise of each level, in a line."""
+"""A one-line definition of each level."""
 
 ALIASES: Final = {
     "strong-serializable": STRICT,
@@ -72,7 +73,6 @@ ALIASES: Final = {
     "snapshot": "snapshot-isolation",
     "session-serializable": "strong-session-serializable",
 }
-"""Other names."""
 
 _REPEATABLE: Final = (
     "repeatable read is ambiguous: use snapshot-isolation for PostgreSQL's level, or adya-repeatable-read for "
@@ -81,33 +81,33 @@ _REPEATABLE: Final = (
 
 
 def level_named(name: str) -> str:
-    """The level of that name, however its words are joined. Raises UsageError if there is none."""
-    found = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
-    found = ALIASES.get(found, found)
-    if found == "repeatable-read":
+    """Normalize a level's name, ignoring case and separators. Raise UsageError if it is unknown or ambiguous."""
+    level = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
+    level = ALIASES.get(level, level)
+    if level == "repeatable-read":
         raise UsageError(_REPEATABLE)
-    if found not in IMPLIES:
+    if level not in IMPLIES:
         raise UsageError(f"unknown isolation level {name!r}: the levels are {', '.join(EVERY)}")
-    return found
+    return level
 
 
 def in_words(level: str) -> str:
-    """The level as a sentence has it."""
+    """Return the level's display name."""
     return "repeatable read (PL-2.99)" if level == REPEATABLE else level.replace("-", " ")
 
 
 def keeps_sessions(level: str) -> bool:
-    """Whether a level keeps the order of each process."""
+    """Return whether the level respects process order."""
     return level.startswith("strong-") or level in ("causal", STRICT)
 
 
 def keeps_time(level: str) -> bool:
-    """Whether a level keeps the order of real time."""
+    """Return whether the level respects real-time order."""
     return level in ("strong-read-committed", "strong-snapshot-isolation", STRICT)
 
 
 def without_time(level: str) -> str:
-    """The level that remains of this one if only the order within each session is known."""
+    """Return the level with real-time order weakened to session order."""
     if not keeps_time(level):
         return level
     return "strong-session-serializable" if level == STRICT else level.replace("strong-", "strong-session-")

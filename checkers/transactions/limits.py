@@ -1,10 +1,10 @@
-"""Ends work that takes too long."""
+"""Time and step limits for the transaction checker."""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
 BETWEEN_LOOKS: Final = 1000
-"""How many transactions are handled between two looks at the clock. A shorter history is always read in full."""
+"""The number of transactions between deadline checks. A shorter history is always read in full."""
 
 T = TypeVar("T")
 
@@ -14,7 +14,7 @@ class TooLongError(Exception):
 
 
 def until_spent(items: Iterable[T], spent: Callable[[], bool]) -> Iterator[T]:
-    """The items. Raises TooLongError once `spent()`."""
+    """Yield the items, and raise TooLongError if a periodic call of `spent()` returns true."""
     for number, item in enumerate(items, 1):
         if not number % BETWEEN_LOOKS and spent():
             raise TooLongError

@@ -1,4 +1,4 @@
-"""Anomalies as sentences."""
+"""Explains isolation anomalies as text."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -15,27 +15,27 @@ from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened, is
 from .steps import NULL
 
 SHOWN: Final = 6
-"""How many steps of a cycle are told."""
+"""The number of edges shown for a long cycle."""
 
 LONGEST: Final = 20
-"""How many steps of one transaction are told."""
+"""The maximum number of steps shown for one transaction."""
 
 FEW: Final = 4
-"""How many transactions are named where a cycle is summed up."""
+"""The longest cycle whose summary names its transactions."""
 
 DELETION: Final = "the deletion"
 
 RIVALS: Final = 3
-"""How many of the writes that would explain an open read are told."""
+"""The maximum number of rivals shown for an open read."""
 
 OF_SEVERAL_STEPS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPLACED)
-"""The problems that a reader can follow only with all steps on the key."""
+"""The problems whose explanation lists all steps on the key."""
 
 
 class Explanation:
-    """What an anomaly is, in sentences that call its transactions T1, T2, …: `names` has them in this order.
+    """The explanation of an anomaly. `names` maps its transactions to the labels T1, T2, …
 
-    Of a long cycle, `shown` has only some reasons, and `left_out` says how many others there are before the last.
+    For a long cycle, `shown` has the first edges and the last one, and `left_out` counts the edges between them.
     """
 
     def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
@@ -44,23 +44,23 @@ class Explanation:
         self.more_rivals: dict[Reason, int] = {}
         self.shown = self._abridged(reasons if len(reasons) <= SHOWN + 1 else (*reasons[: SHOWN - 1], reasons[-1]))
         self.left_out = len(reasons) - len(self.shown)
-        shown = [t for each in (*self.shown, *flattened(self.shown)) for t in (each.before, each.after)]
-        shown = shown if reasons else [*anomaly.transactions]
+        involved = [t for each in (*self.shown, *flattened(self.shown)) for t in (each.before, each.after)]
+        involved = involved if reasons else [*anomaly.transactions]
         witnesses = [each.witness for each in flattened(self.shown) if each.witness >= 0]
-        seen = [reader for t, reader in anomaly.seen if t in shown]
-        self.names = {t: f"T{number}" for number, t in enumerate(dict.fromkeys((*shown, *witnesses, *seen)), 1)}
+        seen = [reader for t, reader in anomaly.seen if t in involved]
+        self.names = {t: f"T{number}" for number, t in enumerate(dict.fromkeys((*involved, *witnesses, *seen)), 1)}
 
     def _abridged(self, reasons: Sequence[Reason]) -> tuple[Reason, ...]:
-        found = []
+        abridged = []
         for each in reasons:
             rivals = tuple(map(self._abridged, each.rivals[:RIVALS]))
-            found.append(replace(each, via=self._abridged(each.via), rivals=rivals))
-            self.more_rivals[found[-1]] = len(each.rivals) - len(rivals)
-        return tuple(found)
+            abridged.append(replace(each, via=self._abridged(each.via), rivals=rivals))
+            self.more_rivals[abridged[-1]] = len(each.rivals) - len(rivals)
+        return tuple(abridged)
 
     @property
     def summary(self) -> str:
-        """The anomaly in one sentence, without its end."""
+        """A one-sentence summary, without a final period."""
         if self.anomaly.problem is not None:
             return self._problem()
         if self.anomaly.tangle:
@@ -72,7 +72,7 @@ class Explanation:
         return f"{first} comes before {', which comes before '.join((*others, first))}"
 
     def steps(self) -> Iterator[str]:
-        """Why that is so: a sentence for each step of the cycle, then the proofs of what these sentences claim."""
+        """Yield the details: a sentence for each edge of the cycle, followed by the proofs of inferred edges."""
         if self.anomaly.tangle:
             yield from map(self._done, self.names)
         elif self.anomaly.problem in OF_SEVERAL_STEPS:
@@ -93,7 +93,7 @@ class Explanation:
             yield f"Several writes would explain some reads. This is one of {cases} cases, and all violate the level."
 
     def who(self) -> str:
-        """Which operations the transactions are."""
+        """Return the legend that maps each label to its operation and process."""
         named = (
             f"{name} is operation {self.given.rows[t]}, process {self.given.process[t]}"
             for t, name in self.names.items()
@@ -106,7 +106,7 @@ class Explanation:
     def _proofs(self) -> dict[str, list[str]]:
         """For each claim that no single step shows, the sentences that prove it."""
         proofs: dict[str, list[str]] = {}
-        for reason in (queue := [*self.shown]):  # which grows
+        for reason in (queue := [*self.shown]):  # The loop extends the queue.
             if reason.via and (claim := self._claim(reason)) not in proofs:
                 proofs[claim] = [*map(self._line, reason.via)]
                 queue += reason.via
@@ -127,7 +127,7 @@ class Explanation:
             yield f"{more:,} more such writes are too early or too late as well."
 
     def _claim(self, reason: Reason) -> str:
-        """The claim that the reasons `via` prove."""
+        """Return the claim that the reason's `via` or `rivals` paths prove."""
         if reason.rivals:
             reader, writer = self.names[reason.before], self.names[reason.after]
             return f"{reader} saw no write of {named(reason.key)} after that of {writer}"
@@ -138,8 +138,8 @@ class Explanation:
         return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"
 
     def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
-        """The steps of a transaction in words, only those on these keys if any are given."""
-        told = []
+        """Describe a transaction's steps, restricted to `keys` unless that is empty."""
+        phrases = []
         for f, key, *rest in self.given.steps_of(t):
             result: object = rest[0] if rest else None
             value = recorded(result)
@@ -147,18 +147,18 @@ class Explanation:
                 continue
             if f not in READS:
                 is_delete = value is None and self.given.expanded
-                told.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
+                phrases.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
             elif isinstance(result, Impossible):
-                told.append(f"{result.verb} {named(key)} {result.rest}")
+                phrases.append(f"{result.verb} {named(key)} {result.rest}")
             elif isinstance(result, AmbiguousRead) and result.exists:
-                told.append(f"found a row of {named(key)}")
+                phrases.append(f"found a row of {named(key)}")
             elif f == LEFT_OUT:
-                told.append(f"scanned without finding {named(key)}")
+                phrases.append(f"scanned without finding {named(key)}")
             elif self.given.outcome[t] == OK:
-                told.append(f"read {_value(value)} from {named(key)}")
-        if len(told) > LONGEST:
-            told[LONGEST // 2 : -LONGEST // 2] = [f"took {len(told) - LONGEST:,} more steps"]
-        return f"{self.names[t]} {', then '.join(told)}."
+                phrases.append(f"read {_value(value)} from {named(key)}")
+        if len(phrases) > LONGEST:
+            phrases[LONGEST // 2 : -LONGEST // 2] = [f"took {len(phrases) - LONGEST:,} more steps"]
+        return f"{self.names[t]} {', then '.join(phrases)}."
 
     def _because(self, reason: Reason) -> str:
         before, after = self.names[reason.before], self.names[reason.after]
@@ -226,12 +226,12 @@ class Explanation:
         if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:
             return f"{reader} did not find {key}, which existed initially, and no write explains that"
         writer = self.names[anomaly.others[0]] if anomaly.others else ""
-        everybody = _listed([*self.names.values()])
+        all_names = _listed([*self.names.values()])
         return {
             Problem.UNWRITTEN: f"{reader} read {value} in {key}, but that value was never written there",
             Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
             Problem.INTERMEDIATE: f"{reader} read {value} in {key}, which was not the last write of {writer} to it",
-            Problem.INCOMPATIBLE: f"{everybody} read {key} as two lists, neither of which is a prefix of the other",
+            Problem.INCOMPATIBLE: f"{all_names} read {key} as two lists, neither of which is a prefix of the other",
             Problem.MISPLACED: f"{reader} appended to {key} in a different order than {writer} read",
             Problem.DUPLICATE: f"{reader} read {value} twice in {key}, but it was appended once",
             Problem.FUTURE: f"{reader} read {value} in {key} before writing that value itself",
@@ -240,7 +240,7 @@ class Explanation:
 
 
 def why(reason: Reason) -> str:
-    """The reason in a few words, for a picture."""
+    """Return a short label for an edge in a diagram."""
     if reason.kind in (PROCESS, REALTIME):
         return "same process" if reason.kind == PROCESS else "returned before"
     key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
@@ -250,7 +250,7 @@ def why(reason: Reason) -> str:
 
 
 def named(key: Value) -> str:
-    """A key as a sentence has it: a name without quotes."""
+    """Format a key for a sentence. An identifier needs no quotes."""
     return key if isinstance(key, str) and key.isidentifier() else f"key {format_model_value(key)}"
 
 
@@ -259,7 +259,7 @@ def _shown(value: object) -> str:
 
 
 def _value(value: Value) -> str:
-    """A value as the steps of a file have it."""
+    """Format a value as in a history file."""
     if isinstance(value, tuple):
         return f"[{', '.join(map(_value, value))}]"
     return "null" if value is None else format_model_value(value)

@@ -1,15 +1,15 @@
-"""Searches for an order of the writes to registers with which the dependency graph has no cycle.
+"""Searches for an order of register writes that keeps the dependency graph acyclic.
 
-Of two writers of a key one comes first, and the readers of its value come before the other writer too. A graph with
-such choices is a polygraph, and deciding it is NP-complete (Papadimitriou, "The serializability of concurrent database
-updates", 1979). Real histories are easy because commits are close to the order of their answers.
+For any two writers of a key, either A and its readers precede B, or B and its readers precede A. A graph with such
+choices is a *polygraph*, and deciding it is NP-complete (Papadimitriou, "The serializability of concurrent database
+updates", 1979). Real histories are easy, because commit order is close to response order.
 
-The search keeps all nodes in a topological order, and chooses only where this order contradicts a read. When both
-orders of two writers close a cycle, it reverses the latest guess behind these cycles and keeps all unrelated guesses
-(dynamic backtracking, Ginsberg 1993).
+The search maintains a topological order, and makes a choice only where that order contradicts a read. If both orders of
+two writers close a cycle, it reverses the latest guess behind these cycles and keeps all unrelated guesses (dynamic
+backtracking, Ginsberg 1993).
 
-An open read is wrong if the last writer before it does not explain it. Then the read moves before that writer, or a
-writer that explains it moves between the two. Each of these moves is a guess of a single edge.
+An open read is *unexplained* if the last writer before it is not one of its rivals. Then either the read moves before
+that writer, or a rival moves between the two. Each move is a guess of a single edge.
 """
 
 from bisect import bisect_left
@@ -27,22 +27,22 @@ from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder
 
 EDGE: Final = -1
-"""In place of the key of a write order, it says that the two others are nodes with a single edge."""
+"""A pseudo-key: the `WriteOrder` (EDGE, a, b) is a single edge from node a to node b."""
 NEAR: Final = 4
 """How many writers on each side of an open read are tried before all others."""
 
 
 def contradiction(registers: Registers, graph: Graph, steps: int, spent: Callable[[], bool]) -> list[list[int]]:
-    """Paths of transactions that together rule out every order of writes; none if there is an order.
+    """Return transaction paths that together rule out every write order, or [] if an order exists.
 
-    The graph has the certain edges, and no cycle. Raises TooLongError after this number of steps, or once `spent()`.
+    `graph` has the certain edges, and must be acyclic. Raise TooLongError after `steps` steps, or once `spent()`.
     """
     search = _Search(registers, graph)
     while search.changed:
-        for wrong in search.unsettled():
+        for conflict in search.unsettled():
             if search.order.steps > steps or spent():
                 raise TooLongError
-            proof = search.explain(wrong) if isinstance(wrong, _Unexplained) else search.settle(wrong)
+            proof = search.explain(conflict) if isinstance(conflict, _Unexplained) else search.settle(conflict)
             if proof is not None:
                 return [search.transactions(each.path) for each in proof.parts()]
     return []
@@ -58,14 +58,14 @@ class _Proof:
 
     def parts(self) -> "list[_Proof]":
         parts, seen = [self], {self}
-        for part in parts:  # which grows
+        for part in parts:  # The loop extends the list.
             parts += [each for each in dict.fromkeys(part.causes) if each not in seen]
             seen.update(part.causes)
         return parts
 
 
 class _Unexplained(NamedTuple):
-    """An open read that comes just after a `writer` which is none of its `writers`. Some of these are `near` to it."""
+    """An open read whose last preceding `writer` is not among its possible `writers`. `near` has the closest ones."""
 
     key: int
     reader: int
@@ -91,17 +91,17 @@ class _Search:
         self.numbers = count()
 
     def unsettled(self) -> "list[WriteOrder | _Unexplained]":
-        """Successive writers of a key whose edges point backwards, and wrong open reads, the earliest first."""
-        place, commit = self.order.place, self.commit
-        found: list[WriteOrder | _Unexplained] = []
+        """Return consecutive writers whose edges point backwards, and unexplained open reads, earliest first."""
+        position, commit = self.order.place, self.commit
+        conflicts: list[WriteOrder | _Unexplained] = []
         for k in sorted(self.changed):
-            writers = sorted(self.registers.writers.get(k, ()), key=lambda t: place[t + commit])
+            writers = sorted(self.registers.writers.get(k, ()), key=lambda t: position[t + commit])
             self.order.steps += len(writers)
-            found += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
+            conflicts += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
             if k in self.registers.open:
-                found += self._unexplained(k, writers)
-        self.changed = {each[0] for each in found}
-        return sorted(found, key=lambda each: place[each[1] + commit])
+                conflicts += self._unexplained(k, writers)
+        self.changed = {each[0] for each in conflicts}
+        return sorted(conflicts, key=lambda each: position[each[1] + commit])
 
     def settle(self, order: WriteOrder) -> _Proof | None:
         """Choose this order of two writes or its reverse. Returns a proof if no order of all writes is left."""
@@ -127,14 +127,14 @@ class _Search:
         return self._backtrack(_Proof(frozenset(guesses), [read.reader], conflicts))
 
     def _unexplained(self, k: int, writers: Sequence[int]) -> Iterator[_Unexplained]:
-        """The wrong open reads of a key with this order of writers."""
-        place = self.order.place
-        commits = [(place[t + self.commit], t + self.commit) for t in writers]  # numbers of nodes break ties
-        for reader, fitting in self.registers.open[k]:
-            at = bisect_left(commits, (place[reader], reader))
-            if (last := writers[at - 1] if at else INITIAL) not in fitting:
-                near = [t for t in writers[max(0, at - NEAR) : at + NEAR] if t in fitting]
-                yield _Unexplained(k, reader, last, fitting, near)
+        """Yield the open reads of a key that this order of writers does not explain."""
+        position = self.order.place
+        commits = [(position[t + self.commit], t + self.commit) for t in writers]  # Node numbers break ties.
+        for reader, rivals in self.registers.open[k]:
+            index = bisect_left(commits, (position[reader], reader))
+            if (last := writers[index - 1] if index else INITIAL) not in rivals:
+                near = [t for t in writers[max(0, index - NEAR) : index + NEAR] if t in rivals]
+                yield _Unexplained(k, reader, last, rivals, near)
 
     def _in_time(self, read: _Unexplained) -> Iterator[int]:
         """The other writers that would explain the read, without those that real time rules out."""
@@ -145,11 +145,11 @@ class _Search:
                 yield t
 
     def _moves(self, read: _Unexplained, writers: Iterable[int]) -> list[WriteOrder] | None:
-        """Edges of which one must hold if one of these writers explains the read; None if the order has changed so."""
-        place, reader, last = self.order.place, read.reader, read.writer + self.commit
+        """Return the alternative edges that could explain the read, or None if the order has changed in its favor."""
+        position, reader, last = self.order.place, read.reader, read.writer + self.commit
 
         def before(a: int, b: int) -> bool:
-            return (place[a], a) < (place[b], b)
+            return (position[a], a) < (position[b], b)
 
         if read.writer != INITIAL and before(reader, last):
             return None
@@ -164,13 +164,13 @@ class _Search:
         return moves
 
     def _guess(self, order: WriteOrder) -> tuple[int, _Proof | None]:
-        """The number of a new guess, and the proof of its conflict if it has one."""
+        """Make a guess. Return its number, and the proof of its conflict if it closes a cycle."""
         guess = next(self.numbers)
         self.dependents[guess] = []
         return guess, self._choose(order, _Proof(frozenset((guess,))))
 
     def _backtrack(self, conflict: _Proof | None) -> _Proof | None:
-        """Reverse guesses until the conflict is gone, or rests on none."""
+        """Reverse guesses until the conflict is resolved. Return a conflict that depends on no guess, or None."""
         while conflict is not None and conflict.guesses:
             latest = max(conflict.guesses)
             dependents = self.dependents.pop(latest)
@@ -188,13 +188,13 @@ class _Search:
 
     def _distance(self, order: WriteOrder) -> int:
         """How far the worst edge of a write order points backwards; negative if all point forwards."""
-        place, (k, first, second) = self.order.place, order
+        position, (k, first, second) = self.order.place, order
         if k == EDGE:
-            return place[first] - place[second]
-        worst, committed = place[first + self.commit] - place[second], place[second + self.commit]
+            return position[first] - position[second]
+        worst, committed = position[first + self.commit] - position[second], position[second + self.commit]
         for reader in self.registers.readers.get((k, first), ()):
-            if place[reader] - committed > worst and reader != second:
-                worst = place[reader] - committed
+            if position[reader] - committed > worst and reader != second:
+                worst = position[reader] - committed
         return worst
 
     def _choose(self, order: WriteOrder, proof: _Proof) -> _Proof | None:

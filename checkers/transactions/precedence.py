@@ -1,4 +1,4 @@
-"""The precedence graph of transactions, with its orders and cycles. The twin of the native code (see kernel.py)."""
+"""The precedence graph of transactions, with its orders and cycles. _native/precedence.hpp is the equivalent in C++."""
 
 from array import array
 from collections.abc import Sequence
@@ -12,17 +12,17 @@ from ..orders.graphs import shortest_cycle
 from .dependencies import Edges
 
 STEPS: Final = 2_000_000
-"""How many edges a search for a shorter cycle may follow. (With a clock instead, two runs could differ.)"""
+"""The number of edges to follow when looking for a shorter cycle. Unlike a time limit, it is deterministic."""
 
 
 class Graph(Struct, frozen=True):
-    """Transactions, and nodes between them, of which the first of each pair in `before` and `overwrites` comes first.
+    """A precedence graph of transactions and hubs (see `Dependencies`).
 
-    If `split`, each transaction t starts at node t, and commits at node `nodes + t`. What it has seen (`before`) had
-    committed when it started; what it has not seen (`overwrites`) commits after that: so snapshots are judged. Else it
-    takes effect at one moment.
+    Normally a transaction is one node. For snapshot isolation the graph is `split`: transaction t starts at node t and
+    commits at node `nodes + t`. A `before` edge then leads from a commit to a start, and an `overwrites` edge from a
+    reader's start to the commit that it missed.
 
-    `call` and `return_` are empty where real time does not matter.
+    `call` and `return_` are empty if the level ignores real time.
     """
 
     transactions: int
@@ -45,7 +45,7 @@ class Graph(Struct, frozen=True):
 
 
 def successors(graph: Graph) -> list[list[int]]:
-    """For each node those that have to come later."""
+    """Return the adjacency list of each node."""
     own, nodes = graph.transactions, graph.nodes
     after: list[list[int]] = [[] for _ in range(nodes + own * graph.split)]
     if not graph.split:
@@ -64,7 +64,7 @@ def successors(graph: Graph) -> list[list[int]]:
 
 
 def add_time(graph: Graph, after: list[list[int]]) -> None:
-    """Let every transaction that had returned come before those called later, through nodes for moments between."""
+    """Add real-time order to `after`, through a chain of auxiliary nodes that keeps the edge count linear."""
     commit = graph.commit
     events = [(position, t, True) for t, position in enumerate(graph.return_) if position != NEVER]
     events += [(position, t, False) for t, position in enumerate(graph.call)]
@@ -84,22 +84,22 @@ def add_time(graph: Graph, after: list[list[int]]) -> None:
 
 
 def schedule(graph: Graph) -> "array[int] | None":
-    """The nodes that come too late for their transaction's return, however early all are put; None if there is a cycle.
+    """Schedule each node as early as possible, and return the commit nodes that still miss their return time.
 
-    So there is an order of all transactions exactly if it gives an empty array.
+    Return None if there is a cycle. A valid order exists if and only if the result is an empty array.
     """
     after = successors(graph)
-    waits = [0] * len(after)
+    in_degree = [0] * len(after)
     for others in after:
         for other in others:
-            waits[other] += 1
-    ready = [node for node, left in enumerate(waits) if not left]
+            in_degree[other] += 1
+    ready = [node for node, remaining in enumerate(in_degree) if not remaining]
     if not graph.call:
-        for node in ready:  # which grows
+        for node in ready:  # The loop extends the list.
             for other in after[node]:
-                left = waits[other] - 1
-                waits[other] = left
-                if not left:
+                remaining = in_degree[other] - 1
+                in_degree[other] = remaining
+                if not remaining:
                     ready.append(other)
         return array("i") if len(ready) == len(after) else None
     time = [*graph.call, *([-1] * (len(after) - graph.transactions))]
@@ -108,9 +108,9 @@ def schedule(graph: Graph) -> "array[int] | None":
         for other in after[node]:
             if time[other] < now:
                 time[other] = now
-            left = waits[other] - 1
-            waits[other] = left
-            if not left:
+            remaining = in_degree[other] - 1
+            in_degree[other] = remaining
+            if not remaining:
                 ready.append(other)
     if len(ready) < len(after):
         return None
@@ -124,9 +124,9 @@ def cycle(graph: Graph) -> "array[int]":
 
 
 def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
-    """A short path of nodes that have to follow each other, though the last had returned before the first was called.
+    """Return a short path that contradicts real time: its last transaction returned before its first was called.
 
-    `late` are the nodes that `schedule` gives. The path is the shortest, unless finding it takes more than STEPS.
+    `late` is the result of `schedule`. The path is the shortest, unless finding that takes more than STEPS.
     """
     after = successors(graph)
     earlier: list[list[int]] = [[] for _ in after]
@@ -165,7 +165,7 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
 
 
 def chronological(graph: Graph, return_: Sequence[int]) -> "array[int]":
-    """All transactions of a graph without cycles, by their returns as far as the edges allow."""
+    """Sort the transactions topologically by the acyclic `before` edges, staying close to return order."""
     earlier: list[list[int]] = [[] for _ in range(graph.transactions)]
     for edges in graph.before:
         for source, target in zip(edges.source, edges.target, strict=True):

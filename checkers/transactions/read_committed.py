@@ -1,10 +1,10 @@
-"""Read committed, for stores whose servers must also agree in the end.
+"""Checks read committed for replicated stores whose servers must also converge.
 
-The package `transactions` judges the isolation level. This module adds the final reads: all servers must return the
-same value, and every other write of the key comes before the write of that value.
+The rest of this package checks the isolation level. This module adds the *final reads*: all servers must return the
+same value, and every other write to the key must precede the write of that value.
 
-A `txn` has steps as input, and if it was ok as output: (`read`, key, value), (`write`, key, value), (`abort`, …).
-The last reads of the run name a server instead of a value in their input.
+The steps of a `txn` are (`read`, key, value), (`write`, key, value) and (`abort`, …). A successful one also returns its
+steps. In its input, a final read names a server instead of a value.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -32,7 +32,7 @@ from .verdict import judge
 
 Step: TypeAlias = tuple[str, Value, Value]
 Finals: TypeAlias = Mapping[tuple[Value, Value], tuple[Operation, Value]]
-"""By server and key: the read that the server answered last, and what it found."""
+"""Maps (server, key) to the last successful final read and its value."""
 
 LEVEL = "read-committed"
 REQUEST = Shape(
@@ -51,53 +51,53 @@ class _ReadCommitted:
     def check(self, history: History, budget: Budget) -> Verdict:
         transactions = [each for each in history.operations if each.f == "txn"]
         plain = history.with_operations(map(_without_abort, transactions))
-        given = transactions_of(plain)
-        found = judge(given, (LEVEL,))
-        if found.levels[LEVEL].validity is Validity.INVALID:
+        columns = transactions_of(plain)
+        result = judge(columns, (LEVEL,))
+        if result.levels[LEVEL].validity is Validity.INVALID:
             return isolation(LEVEL).check(plain, budget)
-        finals, unanswered = last_reads(transactions)
+        finals, silent_servers = last_reads(transactions)
         finals = settled(transactions, finals)
-        wrong = disagreements(finals) or cycles(transactions, given, finals)
-        fine = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read only committed values"
-        unknown = found.levels[LEVEL].reason
+        anomalies = disagreements(finals) or cycles(transactions, columns, finals)
+        summary = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read only committed values"
+        unknown = result.levels[LEVEL].reason
         if not finals:
             unknown = "the history has no final reads after the last write"
-        if unanswered:
-            unknown = f"{', '.join(unanswered)} did not respond to the final reads"
-        return verdict(self.name, wrong, fine, unknown=unknown)
+        if silent_servers:
+            unknown = f"{', '.join(silent_servers)} did not respond to the final reads"
+        return verdict(self.name, anomalies, summary, unknown=unknown)
 
 
 read_committed: Checker = _ReadCommitted()
-"""The checker of read committed, and of agreement once the faults are over."""
+"""Checks read committed, and convergence once the faults are over."""
 
 
 def _without_abort(operation: Operation) -> Operation:
-    """The transaction with the steps that read and write alone."""
-    kept = tuple(each for each in steps(operation.input) if each[0] != "abort")
-    return replace(operation, input=cast("Value", kept))
+    """Remove the `abort` steps from the transaction's input."""
+    remaining = tuple(each for each in steps(operation.input) if each[0] != "abort")
+    return replace(operation, input=cast("Value", remaining))
 
 
 def last_reads(transactions: Iterable[Operation]) -> tuple[Finals, list[str]]:
-    """What each server answered last for each key; and the servers that did not answer."""
+    """Return the final reads, and the servers that failed to respond to one."""
     finals: dict[tuple[Value, Value], tuple[Operation, Value]] = {}
-    unanswered = set()
+    silent_servers = set()
     for operation in transactions:
-        asked = [(key, server) for f, key, server in steps(operation.input) if f == "read" and server is not None]
+        requested = [(key, server) for f, key, server in steps(operation.input) if f == "read" and server is not None]
         if operation.outcome != "ok":
-            unanswered |= {format_model_value(server) for _, server in asked}
+            silent_servers |= {format_model_value(server) for _, server in requested}
             continue
-        if asked:
-            found = {canonical(key): value for f, key, value in steps(operation.output) if f == "read"}
-            for key, server in asked:
-                if canonical(key) in found:
-                    finals[server, key] = operation, found[canonical(key)]
+        if requested:
+            values = {canonical(key): value for f, key, value in steps(operation.output) if f == "read"}
+            for key, server in requested:
+                if canonical(key) in values:
+                    finals[server, key] = operation, values[canonical(key)]
                 else:
-                    unanswered.add(format_model_value(server))
-    return finals, sorted(unanswered)
+                    silent_servers.add(format_model_value(server))
+    return finals, sorted(silent_servers)
 
 
 def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
-    """The last reads of those keys that nobody was still writing: what was found there came after all other writes."""
+    """Keep only the keys whose acknowledged writes all preceded their final reads."""
     written_late = {
         canonical(written)
         for each in transactions
@@ -107,30 +107,34 @@ def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
         for (_, key), (read, _) in finals.items()
         if canonical(key) == canonical(written) and not each.precedes(read)
     }
-    return {place: found for place, found in finals.items() if canonical(place[1]) not in written_late}
+    return {
+        server_and_key: final
+        for server_and_key, final in finals.items()
+        if canonical(server_and_key[1]) not in written_late
+    }
 
 
 def disagreements(finals: Finals) -> list[ValueAnomaly]:
-    """Keys of which two servers have different values at last."""
+    """Find keys whose final values differ between servers."""
     first: dict[object, tuple[Value, Operation, Value]] = {}
-    wrong = []
+    anomalies = []
     for (server, key), (operation, value) in finals.items():
-        other, read, found = first.setdefault(canonical(key), (server, operation, value))
-        if canonical(found) != canonical(value):
-            wrong.append(
+        other, read, other_value = first.setdefault(canonical(key), (server, operation, value))
+        if canonical(other_value) != canonical(value):
+            anomalies.append(
                 ValueAnomaly(
                     f"{format_model_value(other)} and {format_model_value(server)} differ", key, (read, operation)
                 )
             )
-    return wrong
+    return anomalies
 
 
 def cycles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[ValueAnomaly]:
-    """Transactions that come before each other, given which values were the last."""
-    judged = IsolationAnalysis(given)
+    """Find a dependency cycle, given that the writer of each final value follows the key's other writers."""
+    analysis = IsolationAnalysis(given)
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
-    edges = Edges.of(list(_replaced(given, last, judged.found.happened)))
-    graph = judged.graph(LEVEL)
+    edges = Edges.of(list(_replaced(given, last, analysis.found.happened)))
+    graph = analysis.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
         if cycle:
@@ -139,16 +143,15 @@ def cycles(transactions: Sequence[Operation], given: Transactions, finals: Final
 
 
 def _replaced(given: Transactions, last: Mapping[object, object], happened: Sequence[int]) -> Iterator[tuple[int, int]]:
-    """Who wrote a key before the one whose value is the last, with that one."""
+    """Yield a `ww` edge from each other writer of a key to the writer of its final value."""
     for k, (first, end) in enumerate(zip(given.versions, given.versions[1:], strict=False)):
         values = [canonical(value) for value in given.elements_of(k)]
-        wanted = last.get(canonical(given.key_named(k)))
-        if wanted in values:
-            final = given.writers[first + values.index(wanted)]
+        final_value = last.get(canonical(given.key_named(k)))
+        if final_value in values:
+            final = given.writers[first + values.index(final_value)]
             own = {writer for writer in given.writers[first:end] if writer >= 0 and happened[writer]}
             yield from ((writer, final) for writer in sorted(own - {final}))
 
 
 def steps(value: Value) -> tuple[Step, ...]:
-    """The steps of a transaction."""
     return cast("tuple[Step, ...]", value) if isinstance(value, tuple) else ()

@@ -6,7 +6,7 @@ from typing import Final, TypeAlias
 
 Edges: TypeAlias = Sequence[tuple[int, int]]
 Choice: TypeAlias = tuple[Edges, ...]
-"""All edges of one of the sides must hold."""
+"""Alternative sets of edges, called sides. All edges of at least one side must hold."""
 
 STEPS: Final = 300_000
 """The number of choices that may be examined before the proof is given up."""
@@ -15,7 +15,7 @@ STEPS: Final = 300_000
 def is_refuted(
     nodes: int, certain: Edges, choices: Sequence[Choice], spent: Callable[[], bool] = lambda: False
 ) -> bool:
-    """Whether every way to make the choices is shown to close a cycle before `spent()` is true."""
+    """Return whether every combination of choices provably closes a cycle. Return False at the step or time limit."""
     steps = 0
 
     def refutes(reach: list[int] | None, left: Sequence[Choice], depth: int) -> bool:
@@ -42,7 +42,7 @@ def is_refuted(
 
 
 def _closed(reach: list[int], edges: Iterable[tuple[int, int]]) -> list[int] | None:
-    """For each node the bits of the nodes that it reaches, with these edges added; None if they close a cycle."""
+    """Add edges to a transitive closure, which has a reachability bit mask per node. Return None on a cycle."""
     for a, b in edges:
         if reach[b] >> a & 1:
             return None

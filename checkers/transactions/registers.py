@@ -22,14 +22,14 @@ WriteOrder: TypeAlias = tuple[int, int, int]
 """A key, a transaction that wrote it, and another that wrote it later."""
 
 BLOCK: Final = 4096
-"""How many transactions are followed at a time."""
+"""The number of writers that `implied_writes` tracks per pass, which is the width of its bit masks."""
 
 Implied = dict[Edge, int]
-"""Pairs of transactions of which the first must come before the second, each with the reader that shows it."""
+"""Maps each implied edge to the reader that implies it."""
 
 
 class Read(Struct, frozen=True, gc=False):
-    """A transaction has read a key from the writer of what it found."""
+    """Transaction `reader` read the value that `writer` wrote to `key`."""
 
     reader: int
     key: int
@@ -42,7 +42,7 @@ class Registers:
     def __init__(self, given: Transactions, found: Dependencies) -> None:
         self.given = given
         self.writers: dict[int, dict[int, int]] = defaultdict(dict)
-        """For each key its writers, with the place of the last value that each wrote."""
+        """For each key, its writers and the last version that each wrote."""
         self.readers: dict[tuple[int, int], list[int]] = defaultdict(list)
         """The readers of a key, by key and writer."""
         self.keys: dict[int, list[int]] = defaultdict(list)
@@ -61,14 +61,14 @@ class Registers:
     def _look_at(self, t: int, steps: slice) -> None:
         given, used, readers = self.given, set(), self.readers
         ordered, writers, versions = given.ordered, given.writers, given.versions
-        for kind, k, at in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
-            if at < 0 or (ordered[k] != UNORDERED and (at or kind == READ)):
+        for kind, k, version in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
+            if version < 0 or (ordered[k] != UNORDERED and (version or kind == READ)):
                 continue
             if kind != READ:
-                self.writers[k][t] = at
+                self.writers[k][t] = version
             elif k not in used:
-                writer = writers[versions[k] + at - 1] if at else INITIAL
-                if writer >= 0 or not at:
+                writer = writers[versions[k] + version - 1] if version else INITIAL
+                if writer >= 0 or not version:
                     readers[k, writer].append(t)
             used.add(k)
         self.keys[t] += sorted(used)
@@ -89,28 +89,28 @@ class Registers:
 
     @cached_property
     def by_time(self) -> list[int]:
-        """The transactions in the order of their returns. The call stands in for a missing return."""
+        """The transactions in return order. A transaction that never returned is sorted by its call."""
         call, return_ = self.given.call, self.given.return_
         return sorted(range(len(call)), key=lambda t: call[t] if return_[t] == NEVER else return_[t])
 
     @cached_property
     def reported(self) -> list[WriteOrder]:
-        """The orders of successive writes that follow from the versions of the database."""
+        """The orders of consecutive writes, according to the versions that the database reported."""
         if not self.given.revisions:
             return []
         orders = []
         for k, writers in self.writers.items():
             groups = defaultdict(list)
-            for t, at in writers.items():
-                if (k, at) in self.given.revisions:
-                    groups[rank(self.given.revisions[k, at])].append(t)
+            for t, version in writers.items():
+                if (k, version) in self.given.revisions:
+                    groups[rank(self.given.revisions[k, version])].append(t)
             for earlier, later in pairwise(sorted(groups)):
                 orders += [(k, a, b) for a, b in product(groups[earlier], groups[later])]
         return orders
 
     @cached_property
     def certain(self) -> Edges:
-        """Reads before writes: of the initial value, of a value that the writer read too, or of an older version."""
+        """The certain `rw` edges: the value read is initial, was also read by the writer, or has a lower version."""
         later: dict[int, list[int]] = defaultdict(list)
         for k, a, b in self.reported:
             for t in self.readers.get((k, a), ()):
@@ -138,10 +138,11 @@ def implied_writes(
     *,
     closed: bool,
 ) -> Implied:
-    """Orders of writes that follow because a transaction saw one writer, and still read the value of another.
+    """Infer write orders: if a transaction sees a key's writer A but reads B's value, then A precedes B.
 
-    A transaction sees the writers that it read from (`reads`), and if `closed` everything that these saw. `order` is a
-    topological order. A reader of the initial value comes before the writer that it saw. Raises TooLongError.
+    If it reads the initial value instead, the reader itself precedes A. A transaction sees the writers that it read
+    from (`reads`), the earlier transactions of its session (`previous`), and if `closed` everything that these saw.
+    `order` is a topological order. Raise TooLongError once `spent()`.
     """
     before: dict[int, list[int]] = defaultdict(list)
     for source, target in zip(reads.source, reads.target, strict=True):
@@ -149,9 +150,9 @@ def implied_writes(
     of_reader: dict[int, list[Read]] = defaultdict(list)
     for read in registers.reads:
         of_reader[read.reader].append(read)
-    found: Implied = {}
+    implied: Implied = {}
     for begin in range(0, len(order), BLOCK):
-        bits = {t: 1 << place for place, t in enumerate(order[begin : begin + BLOCK])}
+        bits = {t: 1 << offset for offset, t in enumerate(order[begin : begin + BLOCK])}
         if spent():
             raise TooLongError
         writers: dict[int, int] = defaultdict(int)
@@ -175,6 +176,6 @@ def implied_writes(
                 missed = sees & writers[read.key] & ~(bits.get(read.writer, 0) | past.get(read.writer, 0))
                 while missed:
                     writer = order[begin + missed.bit_length() - 1]
-                    found.setdefault((writer, read.writer) if read.writer != INITIAL else (t, writer), t)
-                    missed &= ~(bits[writer] | past[writer])  # its past comes before it anyway
-    return found
+                    implied.setdefault((writer, read.writer) if read.writer != INITIAL else (t, writer), t)
+                    missed &= ~(bits[writer] | past[writer])  # The writer's own past is ordered by transitivity.
+    return implied

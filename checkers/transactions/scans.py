@@ -1,4 +1,4 @@
-"""Turns a scan into a read of each key in its range, of the absent ones too."""
+"""Expands a scan into a read of each key in its range, including the absent keys."""
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
@@ -26,13 +26,13 @@ _EXCLUDED: Final = Impossible("malformed scan", "got", "from a scan whose predic
 
 
 class Unmatched(Struct, frozen=True):
-    """Stands for the value of a key that a scan left out: it was absent, or failed one of these comparisons."""
+    """A placeholder for the value of a key that a scan omitted: it was absent, or failed one of these comparisons."""
 
     comparisons: tuple[Comparison, ...]
 
 
 class _Range(Struct, frozen=True):
-    """The known `keys` between two bounds that a predicate may match. That is None if it cannot be evaluated."""
+    """A scan's bounds, and the known `keys` that it may match. `predicate` is None if it cannot be evaluated."""
 
     low: Value
     high: Value
@@ -46,7 +46,7 @@ class _Range(Struct, frozen=True):
 
 
 class Scans:
-    """The scans of a history with these keys. `omitted` says why some of them are not judged in full."""
+    """Expands the scans of one history. `omitted` is the reason if some cannot be fully checked."""
 
     def __init__(self, keys: Iterable[Value], *, phantoms: bool) -> None:
         """Without `phantoms`, a scan reads only the rows that it returned."""
@@ -61,26 +61,26 @@ class Scans:
 
     def reads(self, bounds: Value, rows: Any, operation: int) -> list[Any]:
         """The reads of one scan. Raises OperationError for a malformed scan, AnswerError for rows out of bounds."""
-        asked = self.ranges.get(bounds) or self.ranges.setdefault(bounds, self._range(bounds, operation))
-        keys, predicate = asked.keys, asked.predicate
-        found = _rows(rows, operation)
-        if len(found) < len(rows or ()):
+        scanned = self.ranges.get(bounds) or self.ranges.setdefault(bounds, self._range(bounds, operation))
+        keys, predicate = scanned.keys, scanned.predicate
+        returned = _rows(rows, operation)
+        if len(returned) < len(rows or ()):
             [(key, _)] = Counter(key for key, _ in rows).most_common(1)
             return [("r", key_of(key), _TWICE)]
         others = []
-        if not found.keys() <= keys.keys():
-            found = {self._key(key, asked, operation): value for key, value in found.items()}
-            others = [("r", key, value) for key, value in found.items() if key not in keys]
+        if not returned.keys() <= keys.keys():
+            returned = {self._key(key, scanned, operation): value for key, value in returned.items()}
+            others = [("r", key, value) for key, value in returned.items() if key not in keys]
         absent = Unmatched(predicate.of_value) if predicate and predicate.of_value else None
         if predicate and (absent or others):
-            for key, value in found.items():
+            for key, value in returned.items():
                 if False in (meets(predicate.of_value, value), key in keys or meets(predicate.of_key, key)):
                     return [("r", key, _EXCLUDED)]
         self.covered += len(keys)
         if self.phantoms and self.covered > MOST:
             self.omitted = self.omitted or f"absent keys are not checked once scans have covered {MOST:,} keys"
-            return [("r", key, value) for key, value in found.items()]
-        return [("r", key, found[key]) if key in found else (LEFT_OUT, key, absent) for key in keys] + others
+            return [("r", key, value) for key, value in returned.items()]
+        return [("r", key, returned[key]) if key in returned else (LEFT_OUT, key, absent) for key in keys] + others
 
     def _range(self, bounds: Value, operation: int) -> _Range:
         parts: Any = (None, None) if bounds is None else (None, None, bounds) if isinstance(bounds, str) else bounds
@@ -108,7 +108,7 @@ class Scans:
         return _Range(low, high, predicate, dict.fromkeys(keys if predicate else ()))
 
     def _narrowed(self, begin: int, end: int, comparisons: Sequence[Comparison]) -> tuple[int, int]:
-        """The places of the keys that the comparisons can match, so that `key = 5` does not look at every key."""
+        """Narrow an index range to the keys that can match, so that `key = 5` does not visit every key."""
         for each in comparisons:
             if not each.modulus and all(type(constant) in (int, float) for constant in each.constants):
                 orders = [*map(_order, each.constants)]
@@ -118,10 +118,10 @@ class Scans:
                     end = min(end, bisect_right(self.orders, max(orders)))
         return begin, end
 
-    def _key(self, key: Value, asked: _Range, operation: int) -> Value:
-        """The key of a row. An object of JSON has made a text of each number."""
-        key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key_of(key)
-        if not asked.has(key):
+    def _key(self, key: Value, scanned: _Range, operation: int) -> Value:
+        """Normalize a returned key, which JSON may have made a string. Raise AnswerError if it is out of range."""
+        key = self.named.get(key, key) if isinstance(key, str) and key not in scanned.keys else key_of(key)
+        if not scanned.has(key):
             what = f"key {format_model_value(key)}, which is outside its range (the upper bound is exclusive)"
             raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
         return key
@@ -138,7 +138,7 @@ def _rows(rows: Any, operation: int) -> dict[Value, Value]:
 
 
 def _order(key: Value) -> tuple[Any, ...]:
-    """A sort key: numbers come before texts, which are ordered by code points, and these before lists."""
+    """Return a sort key that orders null, numbers, strings (by code point), and then lists."""
     if isinstance(key, tuple):
         return 3, *map(_order, key)
     return (0,) if key is None else (2, key) if isinstance(key, str) else (1, key)

@@ -46,19 +46,19 @@ def are_transactions(history: History) -> bool:
     if "transactions" in vars(history):
         return True
     columns = history.columns
-    if not len(columns) or not all(are_steps(columns.values[given]) for given in columns.input[:100]):
+    if not len(columns) or not all(are_steps(columns.values[input_id]) for input_id in columns.input[:100]):
         return False
-    inputs = [columns.values[given] for given in dict.fromkeys(columns.input)]
-    return all(map(are_steps, inputs)) and any(columns.values[given] for given in columns.input[:1000])
+    inputs = [columns.values[input_id] for input_id in dict.fromkeys(columns.input)]
+    return all(map(are_steps, inputs)) and any(columns.values[input_id] for input_id in columns.input[:1000])
 
 
 def signatures_in(history: History) -> Signatures:
-    """The operations that `transactions_of` takes: `txn`, and those with any other name whose inputs are steps."""
+    """Return the signatures that `transactions_of` accepts: `txn`, and other operations whose inputs are steps."""
     names = {f for f, _ in history.counts}
     if names <= {"txn"}:
         return {"txn": Signature()}
     others = {each.f for each in history if are_steps(each.input)} - {"txn"}
-    if not others and "txn" not in names:  # only the answers have the steps
+    if not others and "txn" not in names:  # Only the responses contain the steps.
         return dict.fromkeys(
             {"txn", *(each.f for each in history if each.output and are_steps(each.output))}, Signature()
         )
@@ -75,17 +75,18 @@ def transactions_of(history: History, spent: Callable[[], bool] = lambda: False)
 
     Raises HistoryError for a transaction that is not a list of steps, and TooLongError once `spent()`.
     """
-    known = vars(history).get("transactions")  # of a file, in which they were read at once
+    known = vars(history).get("transactions")  # Set if the loader built the columns directly.
     return known if isinstance(known, Transactions) else _assembled(history, spent, phantoms=True)
 
 
 def with_open_reads(history: History) -> Transactions:
-    """The same, with an open read for each read of a value that was written twice to a register."""
+    """Like `transactions_of`, but turn reads of repeated register values into open reads."""
     return _assembled(history, lambda: False, phantoms=True, expanded=True)
 
 
 def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, expanded: bool = False) -> Transactions:
-    from splitbrain.histories.transactions.assembly import Assembly  # every check loads this module
+    # Imported here, because every check loads steps.py.
+    from splitbrain.histories.transactions.assembly import Assembly
 
     columns = history.columns
     txn = {number for number in set(columns.f) if columns.values[number] == "txn"}
@@ -94,32 +95,37 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
         rows = [
             row for row, f in enumerate(columns.f) if f in txn or are_steps(columns.values[columns.input[row]])
         ] or rows
-    read = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
-    assembly = Assembly(read.registers)
+    reader = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
+    assembly = Assembly(reader.registers)
     calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
         t = assembly.begin(columns.process[row], calls[row])
         assembly.end(t, columns.outcome[row], returns[row])
     for t in until_spent(_by_answers(assembly), spent):
-        assembly.add(t, read.canonical_steps(t))
+        assembly.add(t, reader.canonical_steps(t))
         if assembly.outcome[t] == OK:
-            for key, value, version in read.versions(t):
+            for key, value, version in reader.versions(t):
                 assembly.give(key, value, version)
-    if not history.is_whole:  # the operations of a part keep their numbers
+    if not history.is_whole:  # A partial history keeps its original operation indexes.
         rows = [each.index for each in history.at(rows)]
-    given = assembly.transactions(read.steps.__getitem__, rows)
+    given = assembly.transactions(reader.steps.__getitem__, rows)
     items = (
         partial(_assembled, history, lambda: False, phantoms=False)
-        if phantoms and read.kinds & {SCAN, EXISTS}
+        if phantoms and reader.kinds & {SCAN, EXISTS}
         else None
     )
     return replace(
-        given, omitted=read.omitted, coarse=history.coarse, expanded=read.expanded, items=items, unsure=read.unsure
+        given,
+        omitted=reader.omitted,
+        coarse=history.coarse,
+        expanded=reader.expanded,
+        items=items,
+        unsure=reader.unsure,
     )
 
 
 def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...]:
-    """The operations that these `rows` of the history's transactions name."""
+    """Return the operations for entries of `Transactions.rows`."""
     if history.is_whole:
         return history.at(rows)
     return tuple(map({each.index: each for each in history}.__getitem__, rows))
@@ -151,7 +157,7 @@ def orders_only(given: Transactions) -> Transactions:
 
 
 def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History:
-    """The transactions as operations with these steps. Positions of events stand in for times."""
+    """Convert the transactions to a history with the steps from `steps_of`. Event positions serve as times."""
 
     def operation(t: int) -> Operation:
         steps, end = tuple(steps_of(t)), None if given.return_[t] == NEVER else given.return_[t]
@@ -172,7 +178,7 @@ def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History
 
 
 def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
-    """The positions of calls and returns, if of events with equal times the calls come first."""
+    """Renumber calls and returns by timestamp. On a tie, calls come first, so the operations are concurrent."""
     events = [(time, 0, row) for row, time in enumerate(columns.invoked)]
     events += [(time, 1, row) for row, time in enumerate(columns.completed) if columns.return_[row] != NEVER]
     positions = [NEVER] * len(columns), [NEVER] * len(columns)
@@ -182,14 +188,14 @@ def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
 
 
 def _by_answers(assembly: "Assembly") -> list[int]:
-    """The transactions that were ok as they were answered, then all others."""
+    """Return the committed transactions in response order, followed by all others."""
     ok = [t for t, outcome in enumerate(assembly.outcome) if outcome == OK]
     ok.sort(key=assembly.return_.__getitem__)
     return ok + [t for t, outcome in enumerate(assembly.outcome) if outcome != OK]
 
 
 class _Reader:
-    """Finds the steps of each transaction: as it answered, or as it was asked if it gave no answer."""
+    """Extracts each transaction's steps from its response, or from its request if there is no response."""
 
     def __init__(
         self,
@@ -205,7 +211,7 @@ class _Reader:
         self.initial_of = of_keys(initial)
         requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
-        """Keys that are appended to. They are only needed with first values."""
+        """The keys that are appended to. Computed only if there are initial values."""
         self.omitted = ""
         self.steps: list[Any] = [*map(self._recorded, until_spent(rows, spent))]
         self.kinds = {step[0] for steps in self.steps for step in steps}
@@ -228,58 +234,60 @@ class _Reader:
 
     def _has_read(self, t: int, row: int) -> bool:
         """Whether the history says what a transaction of unknown outcome has read if it committed."""
-        answer = self.columns.values[self.columns.output[row]]
-        return are_steps(answer) or any(step[0] == IF_EMPTY for step in self.steps[t])
+        response = self.columns.values[self.columns.output[row]]
+        return are_steps(response) or any(step[0] == IF_EMPTY for step in self.steps[t])
 
     def _classify(self, rows: Sequence[int]) -> None:
         kinds: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
         for row, steps in zip(rows, self.steps, strict=True):
             for f, key, value, *_ in (step for step in steps if step[0] not in READS):
-                on = canonical(key)
-                if kinds.setdefault(on, f == APPEND) != (f == APPEND):
+                key_id = canonical(key)
+                if kinds.setdefault(key_id, f == APPEND) != (f == APPEND):
                     self.opaque.setdefault(
-                        on, f"key {format_model_value(key)} is both a list and a register (operation {row})"
+                        key_id, f"key {format_model_value(key)} is both a list and a register (operation {row})"
                     )
                 if self.columns.outcome[row] == FAIL:
                     continue
                 if f != APPEND and value in (None, ()):
                     self.repeated.setdefault(
-                        (on, None), f"operation {row} resets key {format_model_value(key)} to its initial value"
+                        (key_id, None), f"operation {row} resets key {format_model_value(key)} to its initial value"
                     )
-                elif (on, canonical(value)) in written:
+                elif (key_id, canonical(value)) in written:
                     why = (
                         f"operation {row} writes {format_model_value(value)} to key {format_model_value(key)} "
                         "again, but values must be unique"
                     )
                     if f == APPEND:
-                        self.opaque.setdefault(on, why)
-                    self.repeated.setdefault((on, canonical(value)), why)
-                written.add((on, canonical(value)))
-        self.registers = {on for on, is_list in kinds.items() if not is_list}
+                        self.opaque.setdefault(key_id, why)
+                    self.repeated.setdefault((key_id, canonical(value)), why)
+                written.add((key_id, canonical(value)))
+        self.registers = {key_id for key_id, is_list in kinds.items() if not is_list}
 
     def _recorded(self, row: int) -> Sequence[Step]:
-        """The steps, with the values that the reads found if these are known."""
+        """Return a transaction's normalized steps, with the read results if they are known."""
         columns = self.columns
-        given, answer = columns.values[columns.input[row]], columns.values[columns.output[row]]
-        known = columns.outcome[row] == OK and answer is not None
-        steps = answer if known else given
+        request, response = columns.values[columns.input[row]], columns.values[columns.output[row]]
+        known = columns.outcome[row] == OK and response is not None
+        steps = response if known else request
         if not are_steps(steps):
             raise OperationError(
                 f'operation {row}: a transaction must be a list of steps like ["r", "x", null] and ["append", "x", 1], '
                 f"not {format_model_value(steps)[:80]}",
                 row,
             )
-        found = self._normal(steps)
-        if columns.outcome[row] != OK or (known and (not are_steps(given) or len(cast("Any", given)) <= len(found))):
-            return found
-        # The answer lacks steps. If it has all reads, the request has the rest.
-        asked, reads = self._normal(given), [step for step in found if known and step[0] in QUERIES]
-        if [step[1] for step in reads] == [step[1] for step in asked if step[0] in QUERIES]:
-            answers = iter(reads)
-            return [next(answers) if step[0] in QUERIES else step for step in asked]
+        normalized = self._normal(steps)
+        if columns.outcome[row] != OK or (
+            known and (not are_steps(request) or len(cast("Any", request)) <= len(normalized))
+        ):
+            return normalized
+        # The response omits steps. If it has all reads, take the other steps from the request.
+        requested, reads = self._normal(request), [step for step in normalized if known and step[0] in QUERIES]
+        if [step[1] for step in reads] == [step[1] for step in requested if step[0] in QUERIES]:
+            results = iter(reads)
+            return [next(results) if step[0] in QUERIES else step for step in requested]
         self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
-        return [step for step in asked if step[0] not in QUERIES]
+        return [step for step in requested if step[0] not in QUERIES]
 
     def _normal(self, steps: Any) -> list[Any]:
         return [s if len(s) > 2 and STEPS[s[0]] == s[0] else (STEPS[s[0]], s[1], *(s[2:] or [None])) for s in steps]
@@ -289,7 +297,7 @@ class _Reader:
         return [(f, key, v if f == APPEND else self._since_initial(key, v), *rest) for f, key, v, *rest in steps]
 
     def _since_initial(self, key: Value, value: Value) -> Value:
-        """The value as if the key had been empty at first. A list loses its first elements."""
+        """Express the value relative to an initially empty key. A list loses its initial prefix."""
         first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
         if first in (None, ()):
             return value
@@ -308,22 +316,22 @@ class _Reader:
             if is_unique and type(key) in _PLAIN and type(value) in _PLAIN and key in self.registers:
                 yield step
                 continue
-            on, found = canonical(key), None if value == () else value
-            if on in self.opaque:
-                self.omitted = self.omitted or self.opaque[on]
+            key_id, result = canonical(key), None if value == () else value
+            if key_id in self.opaque:
+                self.omitted = self.omitted or self.opaque[key_id]
             elif f not in READS:
-                yield f, on, canonical(value)
-            elif on not in self.registers and found is not None:
-                yield f, on, [*map(canonical, found if isinstance(found, tuple) else (found,))]
-            elif why := self.repeated.get((on, canonical(found))):
+                yield f, key_id, canonical(value)
+            elif key_id not in self.registers and result is not None:
+                yield f, key_id, [*map(canonical, result if isinstance(result, tuple) else (result,))]
+            elif why := self.repeated.get((key_id, canonical(result))):
                 self.omitted = self.omitted or why
             else:
-                yield f, on, found if type(found) is AmbiguousRead else canonical(found)
+                yield f, key_id, result if type(result) is AmbiguousRead else canonical(result)
 
     def versions(self, t: int) -> Iterator[tuple[Hashable, Hashable, Value]]:
         """Registers and their values, with the versions that the database gave them."""
         for _, key, *rest in (step for step in self.steps[t] if len(step) > 3):
             if None not in rest:
-                on, value = canonical(key), canonical(rest[0])
-                if on in self.registers and on not in self.opaque and (on, value) not in self.repeated:
-                    yield on, value, rest[1]
+                key_id, value = canonical(key), canonical(rest[0])
+                if key_id in self.registers and key_id not in self.opaque and (key_id, value) not in self.repeated:
+                    yield key_id, value, rest[1]

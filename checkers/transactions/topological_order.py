@@ -5,7 +5,7 @@ from itertools import chain
 from typing import Final
 
 GAP: Final = 1 << 64
-"""The distance between neighbours at first. It leaves room to move nodes between them."""
+"""The initial distance between neighbours, which leaves room to move nodes between them."""
 
 
 class TopologicalOrder:
@@ -21,14 +21,14 @@ class TopologicalOrder:
         self.place = [-1] * len(after)
         self.moved: list[int] = []
         self.steps = 0
-        free, place, before = 0, self.place, self.before
+        free, position, before = 0, self.place, self.before
         for root in chain(preferred, range(len(after))):
-            stack = [root] if place[root] < 0 else []
+            stack = [root] if position[root] < 0 else []
             while stack:
-                if waiting := [each for each in before[stack[-1]] if place[each] < 0]:
+                if waiting := [each for each in before[stack[-1]] if position[each] < 0]:
                     stack += waiting
-                elif place[node := stack.pop()] < 0:
-                    place[node], free = free, free + GAP
+                elif position[node := stack.pop()] < 0:
+                    position[node], free = free, free + GAP
 
     def add(self, source: int, target: int) -> list[int]:
         """Add an edge. If it would close a cycle, leave it out and return a path from the target to the source."""
@@ -40,13 +40,12 @@ class TopologicalOrder:
         return []
 
     def remove(self, source: int, target: int) -> None:
-        """Remove an edge."""
         self.after[source].remove(target)
         self.before[target].remove(source)
 
     def _reorder(self, source: int, target: int) -> list[int]:
         """Search backwards from the source and forwards from the target in turns, and move the side that ends first."""
-        place, low, high = self.place, self.place[target], self.place[source]
+        position, low, high = self.place, self.place[target], self.place[source]
         back, forth = {source: source}, {target: target}
         sides = ([source], back, forth, self.before, target, -1), ([target], forth, back, self.after, source, 1)
         done = 0
@@ -57,7 +56,7 @@ class TopologicalOrder:
                     return []
                 self.steps += 1
                 for other in edges[queue[done]]:
-                    if low <= place[other] <= high and other not in seen:
+                    if low <= position[other] <= high and other not in seen:
                         seen[other] = queue[done]
                         if other in opposite:
                             return _path(forth, other)[::-1] + _path(back, other)[1:]
@@ -66,16 +65,16 @@ class TopologicalOrder:
 
     def _move(self, nodes: list[int], edges: Sequence[Sequence[int]], anchor: int, direction: int) -> None:
         """Put the nodes just after the anchor (direction 1), or just before it (-1)."""
-        place, moving = self.place, set(nodes)
+        position, moving = self.place, set(nodes)
         staying = (other for node in nodes for other in edges[node] if other not in moving)
-        room = min([GAP, *(abs(place[other] - place[anchor]) for other in staying)])
+        room = min([GAP, *(abs(position[other] - position[anchor]) for other in staying)])
         if room <= len(nodes):
-            ranks = {old: rank * GAP for rank, old in enumerate(sorted(set(place)))}
-            place[:], room = map(ranks.__getitem__, place), GAP
-            self.steps += len(place) // 10
-        self.moved = sorted(nodes, key=place.__getitem__)[::direction]
+            ranks = {old: rank * GAP for rank, old in enumerate(sorted(set(position)))}
+            position[:], room = map(ranks.__getitem__, position), GAP
+            self.steps += len(position) // 10
+        self.moved = sorted(nodes, key=position.__getitem__)[::direction]
         for number, node in enumerate(self.moved, 1):
-            place[node] = place[anchor] + direction * number * (room // (len(nodes) + 1))
+            position[node] = position[anchor] + direction * number * (room // (len(nodes) + 1))
 
 
 def _path(parents: dict[int, int], node: int) -> list[int]:

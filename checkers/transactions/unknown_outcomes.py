@@ -1,7 +1,7 @@
-"""Transactions of unknown outcome whose reads are known. These reads count exactly if the transaction committed.
+"""Handles *unsure* transactions, whose outcome is unknown but whose reads are known.
 
-A log of statements has the reads of a transaction whose commit timed out. And `w-if-empty` tells what its scan found
-if its write is seen: nothing.
+Their reads count if and only if they committed. For example, an SQL log has the reads of a transaction whose commit
+timed out. Likewise, an observed `w-if-empty` implies that its scan returned no rows.
 """
 
 from collections.abc import Callable, Collection, Iterator
@@ -23,7 +23,7 @@ CASES: Final = 16
 
 
 def with_seen_commits(history: History, given: Transactions, spent: Callable[[], bool]) -> tuple[History, Transactions]:
-    """The history and its transactions, in which each unsure transaction is ok if some read needs its write."""
+    """Mark each unsure transaction as committed if a read requires its write, and repeat until nothing changes."""
     while True:
         happened = dependencies(given).happened
         seen = {given.rows[t] for t in given.unsure if happened[t]}
@@ -34,9 +34,9 @@ def with_seen_commits(history: History, given: Transactions, spent: Callable[[],
 
 
 def cases(history: History, given: Transactions) -> Iterator[History]:
-    """The history with definite outcomes for the unsure transactions that are one of several explanations of a read.
+    """Yield histories with definite outcomes for the unsure transactions that could explain a read.
 
-    There is no case if there is no such transaction, because an unsure one that nobody needs may have failed.
+    Yield nothing if there are none, because an unsure transaction that no read needs may simply have failed.
     """
     explaining = {writer for read in {read for _, _, read in given.open} for writer in read.writers}
     unsure = [given.rows[t] for t in given.unsure if t in explaining or given.omitted]
@@ -46,7 +46,7 @@ def cases(history: History, given: Transactions) -> Iterator[History]:
 
 
 def _settled(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
-    """The history with outcomes for the operations of these numbers. They return after all other events."""
+    """Set the outcomes of the operations with these indexes. The committed ones return after all other events."""
     last = max(max(each.call, each.return_ or 0) for each in history)
     time = history.span[1]
     operations = []
@@ -61,7 +61,7 @@ def _settled(history: History, committed: Collection[int], failed: Collection[in
 
 
 def _known_steps(operation: Operation) -> tuple[Any, ...]:
-    """The steps of a transaction with `w-if-empty` that has written: its last scan, without rows, and the write."""
+    """Return the steps that a successful `w-if-empty` implies: the preceding scan with no rows, and the write."""
     steps: Any = operation.input
     at = next(at for at, step in enumerate(steps) if STEPS[step[0]] == IF_EMPTY)
     scan = next(step for step in reversed(steps[:at]) if STEPS[step[0]] == SCAN)

@@ -36,10 +36,7 @@ OPEN: Final = "several writes would explain some reads, and there are too many c
 
 
 class LevelVerdict(Struct, frozen=True):
-    """Whether a level holds (`valid`), is violated (`invalid`), or nobody knows, for the `reason` given.
-
-    `anomaly` is what speaks against it.
-    """
+    """The verdict on one level. A violated level has an `anomaly`, and an unknown one has a `reason`."""
 
     level: str
     validity: Validity
@@ -48,28 +45,28 @@ class LevelVerdict(Struct, frozen=True):
 
     @property
     def clause(self) -> str:
-        """The verdict in words."""
+        """The verdict as a phrase, such as "serializable is violated (write skew)"."""
         if self.anomaly:
             return f"{in_words(self.level)} is violated ({self.anomaly.also or anomaly_name(self.anomaly.name)})"
         return f"{in_words(self.level)} {f'is unknown because {self.reason}' if self.reason else 'holds'}"
 
 
 class IsolationVerdict(Struct, frozen=True, dict=True):
-    """The verdicts by level, of those that were asked for; the weakest level comes first."""
+    """The verdicts on the requested levels, weakest first."""
 
     transactions: Transactions
     levels: Mapping[str, LevelVerdict]
     further: "tuple[Anomaly, ...]" = ()
-    """Other anomalies than the first one of each level."""
+    """Anomalies in addition to the first one of each level."""
 
     @property
     def strongest(self) -> str | None:
-        """The strongest level that holds. Those of items stand beside the others, and do not count."""
+        """The strongest level that holds, excluding monotonic atomic view and repeatable read (`OF_ITEMS`)."""
         return strongest(self._with(Validity.VALID) - OF_ITEMS)
 
     @property
     def weakest_violated(self) -> str | None:
-        """The weakest level that is violated."""
+        """The weakest violated level, excluding `OF_ITEMS`."""
         return weakest(self._with(Validity.INVALID) - OF_ITEMS)
 
     def _with(self, validity: Validity) -> set[str]:
@@ -77,7 +74,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     @property
     def headline(self) -> str:
-        """Both in one sentence, as in "snapshot isolation holds; serializable is violated (write skew)"."""
+        """A summary, such as "snapshot isolation holds; serializable is violated (write skew)"."""
         holding = [self.strongest] if self.strongest else []
         if REPEATABLE in self._with(Validity.VALID) and "serializable" in self._with(Validity.INVALID):
             holding.append(REPEATABLE)
@@ -93,15 +90,15 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     @cached_property
     def anomalies(self) -> "Mapping[str, Anomaly]":
-        """What speaks against the levels, by name: each once, with the weakest level that it breaks first."""
-        found: dict[str, Anomaly] = {}
+        """One anomaly per name, starting with the violations of the weakest levels."""
+        by_name: dict[str, Anomaly] = {}
         for each in (*(level.anomaly for level in self.levels.values()), *self.further):
             if each is not None:
-                found.setdefault(each.name, each)
-        return found
+                by_name.setdefault(each.name, each)
+        return by_name
 
     def explain(self) -> tuple[str, ...]:
-        """Each anomaly in sentences."""
+        """Return lines of text that explain each anomaly."""
         if not self.anomalies:
             return ()
         from .messages import Explanation
@@ -117,57 +114,61 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 def judge(
     given: Transactions, levels: Sequence[str] = LEVELS, needed: str = "", spent: Callable[[], bool] = lambda: False
 ) -> IsolationVerdict:
-    """Decide which of these levels the transactions keep. A second function confirms each violation.
+    """Decide which of the levels the transactions satisfy. Each violation is confirmed independently.
 
-    The `needed` level gets a longer search. Searches end as unknown once `spent()` is true.
+    The `needed` level gets a larger search budget. Searches end as unknown once `spent()` is true.
     """
-    wanted = {*map(level_named, levels)}
-    wanted |= {REPEATABLE} if given.items and "serializable" in wanted else set()
-    others = {*wanted, *(("read-committed", "serializable") if wanted & OF_ITEMS else ())} - OF_ITEMS
-    found = _judge(given, sorted(others, key=EVERY.index), "" if needed in OF_ITEMS else needed, spent)
-    for level in sorted(wanted & OF_ITEMS, key=EVERY.index):
-        found = _with_items(found, level, spent, is_needed=level == needed)
-    dirty = found.levels.get(UNCOMMITTED)
+    requested = {*map(level_named, levels)}
+    requested |= {REPEATABLE} if given.items and "serializable" in requested else set()
+    others = {*requested, *(("read-committed", "serializable") if requested & OF_ITEMS else ())} - OF_ITEMS
+    result = _judge(given, sorted(others, key=EVERY.index), "" if needed in OF_ITEMS else needed, spent)
+    for level in sorted(requested & OF_ITEMS, key=EVERY.index):
+        result = _with_items(result, level, spent, is_needed=level == needed)
+    dirty = result.levels.get(UNCOMMITTED)
     if dirty is None or (dirty.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
-        return found
+        return result
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
     clean = _judge(orders_only(given), (UNCOMMITTED,), "", spent)
-    further = clean.further if needed == UNCOMMITTED else found.further
-    return IsolationVerdict(given, {**found.levels, **clean.levels}, further)
+    further = clean.further if needed == UNCOMMITTED else result.further
+    return IsolationVerdict(given, {**result.levels, **clean.levels}, further)
 
 
-def _with_items(found: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool) -> IsolationVerdict:
-    """With the verdict on a level for which scans read only the rows that they returned, beyond read committed."""
-    given, own, further = found.transactions, found.levels["serializable"], found.further
+def _with_items(
+    result: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool
+) -> IsolationVerdict:
+    """Add the verdict on a level in `OF_ITEMS`. Apart from read committed, scans count only for the rows returned."""
+    given, own, further = result.transactions, result.levels["serializable"], result.further
     if own.validity is not Validity.VALID and given.items and len(given) > SMALL and spent():
         own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
     elif own.validity is not Validity.VALID:
-        judged = "serializable" if level == REPEATABLE else level
-        of_items = _judge(given.items() if given.items else given, (judged,), judged if is_needed else "", spent)
-        own, committed = of_items.levels[judged], found.levels["read-committed"]
+        checked_level = "serializable" if level == REPEATABLE else level
+        of_items = _judge(
+            given.items() if given.items else given, (checked_level,), checked_level if is_needed else "", spent
+        )
+        own, committed = of_items.levels[checked_level], result.levels["read-committed"]
         own = own if own.anomaly or committed.validity is Validity.VALID else committed
         further = of_items.further if is_needed else further
-    return IsolationVerdict(given, {**found.levels, level: replace(own, level=level)}, further)
+    return IsolationVerdict(given, {**result.levels, level: replace(own, level=level)}, further)
 
 
 def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]) -> IsolationVerdict:
-    judgement = IsolationAnalysis(given, spent)
-    judgement.judge(levels, needed)
+    analysis = IsolationAnalysis(given, spent)
+    analysis.judge(levels, needed)
 
     @cache
     def anomaly(level: str) -> "Anomaly | None":
-        return _confirmed(judgement, level, judgement.against(level))
+        return _confirmed(analysis, level, analysis.against(level))
 
     def verdict(level: str) -> LevelVerdict:
-        holds = judgement.holds.get(level)
+        holds = analysis.holds.get(level)
         if holds is None:
-            return LevelVerdict(level, Validity.UNKNOWN, judgement.unknown[level])
-        if holds and judgement.ignores_open_reads(level):
+            return LevelVerdict(level, Validity.UNKNOWN, analysis.unknown[level])
+        if holds and analysis.ignores_open_reads(level):
             return LevelVerdict(level, Validity.UNKNOWN, OPEN)
         if holds:
             return LevelVerdict(level, Validity.UNKNOWN if given.omitted else Validity.VALID, given.omitted)
-        if found := next(filter(None, map(anomaly, judgement.causes(level))), None):
-            return LevelVerdict(level, Validity.INVALID, anomaly=found)
+        if confirmed := next(filter(None, map(anomaly, analysis.causes(level))), None):
+            return LevelVerdict(level, Validity.INVALID, anomaly=confirmed)
         how = "ran out of time before it confirmed" if spent() else "could not confirm"
         return LevelVerdict(level, Validity.UNKNOWN, f"a second check {how} the violation that was found")
 
@@ -176,12 +177,12 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
         for level, each in _by_cases(given, undecided, spent).items():
             implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
             verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
-    further = (_confirmed(judgement, *each) for each in judgement.further(needed or levels[-1]) if not spent())
+    further = (_confirmed(analysis, *each) for each in analysis.further(needed or levels[-1]) if not spent())
     return IsolationVerdict(given, verdicts, tuple(filter(None, further)))
 
 
 def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
-    """The levels that hold for some choice of writers of the open reads, and those that all choices violate."""
+    """Decide the levels that hold for some assignment of writers to open reads, or that all assignments violate."""
     from .ambiguous_reads import Cases
 
     cases, decided = Cases(given), dict[str, LevelVerdict]()
@@ -204,14 +205,14 @@ def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bo
     return decided
 
 
-def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
+def _confirmed(analysis: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
     from .anomalies import anomaly_in, anomaly_of  # a valid history does not need these modules
     from .inference import inferred_cycle
     from .verification import is_confirmed
 
-    given, some, spent = judgement.given, violation.tangle, judgement.spent
+    given, tangle, spent = analysis.given, violation.tangle, analysis.spent
     cycle: tuple[Reason, ...] = ()
-    if some:
-        cycle = inferred_cycle(judgement.registers, judgement.graph(level), some, spent, sessions=keeps_sessions(level))
+    if tangle:
+        cycle = inferred_cycle(analysis.registers, analysis.graph(level), tangle, spent, sessions=keeps_sessions(level))
     anomaly = violation.anomaly or (anomaly_in(given, cycle) if cycle else anomaly_of(given, violation))
     return anomaly if is_confirmed(given, anomaly, level, spent) else None

@@ -74,8 +74,8 @@ class _Steps:
         steps: Iterator[Sequence[Value]] = (
             s for t in given.standing if given.outcome[t] == OK for s in given.steps_of(t)
         )
-        found = [step for step in steps if len(step) > 3 and step[3] is not None] if given.revisions else []
-        return {(canonical(key), canonical(value)): version for _, key, value, version in reversed(found)}
+        versioned_steps = [step for step in steps if len(step) > 3 and step[3] is not None] if given.revisions else []
+        return {(canonical(key), canonical(value)): version for _, key, value, version in reversed(versioned_steps)}
 
     def is_older(self, key: Value, value: object, later: object) -> bool:
         """Whether the database reported a lower version for a value than for another."""
@@ -89,11 +89,11 @@ class _Steps:
         return [] if value is None else [canonical(value)]
 
     def written(self, t: int, key: Value) -> list[object]:
-        """What a transaction wrote to a key, in its order."""
+        """Return the values that the transaction wrote to the key, in order."""
         return [canonical(value) for f, _, value, *_ in self.on(t, key) if f not in READS]
 
     def found(self, t: int, key: Value) -> list[list[object]]:
-        """What each of its reads of a key found: the elements of a list, or the one value of a register."""
+        """Return the `elements` of each committed read of the key by the transaction, excluding open reads."""
         if self.given.outcome[t] != OK:
             return []
         reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
@@ -105,7 +105,7 @@ class _Steps:
         return [each for each in values if isinstance(each, AmbiguousRead)]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
-        """Whether a transaction was ok, or else somebody read what it wrote."""
+        """Return whether the transaction was acknowledged, or its reader in `seen` observed one of its writes."""
         if self.given.outcome[t] == OK:
             return True
         if self.given.outcome[t] == FAIL or t not in seen:
@@ -114,7 +114,7 @@ class _Steps:
         return any(not {*self.written(t, key)}.isdisjoint(chain(*self.found(seen[t], key))) for key in keys)
 
     def shows(self, reason: Reason) -> bool:
-        """Whether one transaction has to come before the other for this reason."""
+        """Return whether the recorded steps prove the edge."""
         before, after, key = reason.before, reason.after, reason.key
         if reason.kind == PROCESS:
             return self.given.in_session(before, after)
@@ -122,7 +122,7 @@ class _Steps:
             return self.given.precedes(before, after)
         value, later = canonical(reason.value), canonical(reason.later)
         if reason.kind == WR:
-            return value in self.written(before, key) and any(value in found for found in self.found(after, key))
+            return value in self.written(before, key) and any(value in result for result in self.found(after, key))
         if later not in self.written(after, key):
             return False
         if reason.rivals:
@@ -131,7 +131,7 @@ class _Steps:
             used = [value] in self.found(before, key) if reason.kind == RW else value in self.written(before, key)
             return used and self.is_older(key, value, later)
         if reason.kind == RW and canonical(key) not in self.registers:
-            return any(later not in found for found in self.found(before, key))
+            return any(later not in result for result in self.found(before, key))
         if reason.kind == RW:
             return self._has_missed(reason)
         if reason.via and reason.witness < 0:
@@ -140,16 +140,16 @@ class _Steps:
             leads = self._lead(reason.via, before, reason.witness)
             return leads and value in self.written(before, key) and [later] in self.found(reason.witness, key)
         orders = self.found(reason.witness, key) if reason.witness >= 0 else []
-        return value in self.written(before, key) and any(_in_order(found, value, later) for found in orders)
+        return value in self.written(before, key) and any(_in_order(result, value, later) for result in orders)
 
     def _has_missed(self, reason: Reason) -> bool:
-        """Whether a transaction has read a register before the other one wrote it."""
+        """Return whether the recorded steps prove an `rw` edge on a register."""
         value = [] if reason.value is None else [canonical(reason.value)]
         if value not in self.found(reason.before, reason.key):
             return False
         first = next((f for f, *_ in self.on(reason.after, reason.key)), "")
         if not value or (first in READS and value in self.found(reason.after, reason.key)):
-            return True  # It was there at first, or the other one has replaced it itself.
+            return True  # It read the initial value, or a value that the writer read and replaced.
         writer = reason.via[0].before if reason.via else -1
         return (
             writer >= 0
@@ -162,14 +162,14 @@ class _Steps:
 
         def places(t: int, key: Value) -> list[tuple[int, list[object]]]:
             steps = enumerate(self.given.steps_of(t))
-            return [(at, self.elements(key, s[2])) for at, s in steps if s[0] in READS and same(s[1], key)]
+            return [(index, self.elements(key, s[2])) for index, s in steps if s[0] in READS and same(s[1], key)]
 
         for before, each in zip((cycle[-1], *cycle), cycle, strict=False):
             if each.kind == RW or each.via:
                 seen = each.via[0] if each.via else before
-                first = min(at for at, found in places(seen.after, seen.key) if canonical(seen.value) in found)
-                later = [found for at, found in places(seen.after, each.key) if at > first]
-                if not any((canonical(each.later) in found) == bool(each.via) for found in later):
+                first = min(index for index, result in places(seen.after, seen.key) if canonical(seen.value) in result)
+                later = [result for index, result in places(seen.after, each.key) if index > first]
+                if not any((canonical(each.later) in result) == bool(each.via) for result in later):
                     return False
         return True
 
@@ -180,40 +180,42 @@ class _Steps:
         return reason.after not in read.writers and read.writers.keys() <= {INITIAL, reason.before, *older, *late}
 
     def _lead(self, reasons: Sequence[Reason], begin: int, end: int) -> bool:
-        """Whether the reasons lead from one transaction to another."""
-        places = [begin, *(each.after for each in reasons)]
-        return places[-1] == end and places[:-1] == [each.before for each in reasons] and all(map(self.shows, reasons))
+        """Return whether the reasons form a proven path from `begin` to `end`."""
+        path = [begin, *(each.after for each in reasons)]
+        return path[-1] == end and path[:-1] == [each.before for each in reasons] and all(map(self.shows, reasons))
 
     def shows_problem(self, anomaly: Anomaly) -> bool:
-        """Whether a read, or the writes of one transaction, are wrong as the anomaly says."""
+        """Return whether the recorded steps have the problem that the anomaly claims."""
         key, value, reader = anomaly.key, canonical(anomaly.value), anomaly.reader
         reads = self.found(reader, key)
         if anomaly.problem == Problem.UNWRITTEN:
             given = self.given
             keys = {*given.key[given.first[reader] : given.last[reader]]}
-            everybody = {given.owner(step) for step, k in enumerate(given.key) if k in keys}
-            return any(value in found for found in reads) and not any(value in self.written(t, key) for t in everybody)
+            possible_writers = {given.owner(step) for step, k in enumerate(given.key) if k in keys}
+            return any(value in result for result in reads) and not any(
+                value in self.written(t, key) for t in possible_writers
+            )
         if anomaly.problem == Problem.DUPLICATE:
-            return any(found.count(value) > 1 for found in reads)
+            return any(result.count(value) > 1 for result in reads)
         if anomaly.problem == Problem.INCOMPATIBLE:
             others = {*map(tuple, self.found(anomaly.others[0], key))}
             return any(a[: len(b)] != b[: len(a)] for a in {*map(tuple, reads)} for b in others)
         if anomaly.problem == Problem.ABORTED:
             writer = anomaly.others[0]
-            seen = any(value in found for found in reads)
+            seen = any(value in result for result in reads)
             return seen and self.given.outcome[writer] == FAIL and value in self.written(writer, key)
         if anomaly.problem == Problem.INTERMEDIATE:
             own = self.written(anomaly.others[0], key)
-            return value in own[:-1] and any(found and found[-1] == value for found in reads)
+            return value in own[:-1] and any(result and result[-1] == value for result in reads)
         if anomaly.problem == Problem.MISPLACED:
             own = self.written(reader, key)
             is_own = {*own}.__contains__
-            shown = [[*filter(is_own, found)] for found in self.found(anomaly.others[0], key)]
-            return any(mine != own[: len(mine)] for mine in shown)
+            observed_orders = [[*filter(is_own, result)] for result in self.found(anomaly.others[0], key)]
+            return any(mine != own[: len(mine)] for mine in observed_orders)
         return self._contradicts_itself(reader, key)
 
     def _contradicts_itself(self, t: int, key: Value) -> bool:
-        """Whether a read misses what the same transaction had read or written before, or finds what it wrote later."""
+        """Return whether a read contradicts the transaction's earlier steps, or returns one of its later writes."""
         if any(each.is_internal for each in self.open(t, key)):
             return True
         later = Counter(self.written(t, key))
@@ -228,18 +230,18 @@ class _Steps:
                 known = known if f == "append" else []
             if f not in READS or isinstance(value, AmbiguousRead):
                 continue
-            found = next(reads)
-            if any(later[each] for each in found):
+            result = next(reads)
+            if any(later[each] for each in result):
                 return True
-            outside = found[: len(found) - len(own)] if own else found
-            if found[len(outside) :] != own or (known is not None and outside != known):
+            outside = result[: len(result) - len(own)] if own else result
+            if result[len(outside) :] != own or (known is not None and outside != known):
                 return True
             known = outside
         return False
 
 
-def _in_order(found: Sequence[object], value: object, later: object) -> bool:
-    return value in found and (later not in found or found.index(value) < found.index(later))
+def _in_order(elements: Sequence[object], value: object, later: object) -> bool:
+    return value in elements and (later not in elements or elements.index(value) < elements.index(later))
 
 
 class _Tangle:
@@ -268,22 +270,22 @@ class _Tangle:
         steps, start, commit = self.steps, self.start, self.commit
         is_list = canonical(key) not in steps.registers
         writes = {t: own[-1] for t in start if (own := steps.written(t, key))}
-        reads = [(t, found) for t in start for found in steps.found(t, key)]
-        orders = [found for t in self.anomaly.others for found in steps.found(t, key)] if is_list else []
+        reads = [(t, result) for t in start for result in steps.found(t, key)]
+        orders = [result for t in self.anomaly.others for result in steps.found(t, key)] if is_list else []
 
         def ordered(a: int, b: int) -> Edges:
-            readers = (t for t, found in reads if not is_list and found == [writes[a]] and t != b)
+            readers = (t for t, result in reads if not is_list and result == [writes[a]] and t != b)
             return [(commit[a], start[b]), *((start[t], commit[b]) for t in readers)]
 
-        for t, found in reads:
+        for t, result in reads:
             for writer in sorted(writes.keys() - {t}):
-                if writes[writer] in found:
+                if writes[writer] in result:
                     self.certain.append((commit[writer], start[t]))
                 elif (
                     is_list
-                    or not found
-                    or found in steps.found(writer, key)
-                    or steps.is_older(key, found[0], writes[writer])
+                    or not result
+                    or result in steps.found(writer, key)
+                    or steps.is_older(key, result[0], writes[writer])
                 ):
                     self.certain.append((start[t], commit[writer]))
         for a, b in permutations(writes, 2):
@@ -298,7 +300,7 @@ class _Tangle:
                     self._explain(t, read, writer)
 
     def _explain(self, t: int, read: AmbiguousRead, writer: int) -> None:
-        """An open read comes before a write that does not explain it, or one that does lies between the two."""
+        """Add a choice: the open read precedes `writer`, which cannot explain it, or a rival lies between the two."""
         start, commit, precedes = self.start, self.commit, self.steps.given.precedes
         rivals = sorted(read.writers.keys() - {INITIAL, t})
         if keeps_time(self.anomaly.level):

@@ -23,9 +23,10 @@ class Violation(Struct, frozen=True):
     missed: tuple[bool, ...] = ()
     by_visibility: bool = False
     ways: Mapping[tuple[int, int], tuple[int, ...]] = {}
-    """For each inferred edge (a, b) of the cycle, the path that proves it.
+    """For each inferred edge (A, B) of the cycle, the path that proves it.
 
-    If a missed a write of b, the path leads from the writer that a read to b. Else it leads from a to a reader of b.
+    If A missed a write of B, the path leads from the writer that A read to B. Otherwise it leads from A to a reader of
+    B.
     """
     tangle: tuple[int, ...] = ()
     level: str = ""

@@ -13,11 +13,11 @@ from .dependencies import Dependencies
 from .limits import TooLongError
 
 STEPS = 200_000_000
-"""How many transactions may be looked at before nobody knows."""
+"""The number of versions to visit before giving up with an unknown verdict."""
 
 
 class Visibility:
-    """Who sees whom."""
+    """The visibility relation between transactions, which is transitive if `closed`."""
 
     def __init__(
         self,
@@ -28,10 +28,9 @@ class Visibility:
         *,
         closed: bool,
     ) -> None:
-        """`order` has the transactions that took effect, each after those whom it sees.
+        """`order` lists each transaction after the ones that it sees.
 
-        `previous` has the transaction before each in its process, -1 where there is none, and is empty where sessions
-        do not matter.
+        `previous` has each transaction's predecessor in its process, or -1. It is empty if the level ignores sessions.
         """
         self.given, self.happened, self.previous, self.closed = given, found.happened, previous, closed
         self.rank = [-1] * len(given)
@@ -45,9 +44,9 @@ class Visibility:
         self.steps = 0
 
     def missed(self) -> tuple[int, ...]:
-        """Transactions of which each sees the one before, while the last misses a write of the first.
+        """Return a path in which each transaction sees the previous one, but the last misses a write of the first.
 
-        None if all is well.
+        The path is empty if there is no violation.
         """
         for t in range(len(self.given)):
             if self.given.outcome[t] == OK:
@@ -57,24 +56,24 @@ class Visibility:
         return ()
 
     def _later_writers(self, t: int) -> set[int]:
-        """Who wrote later versions of what t has read, and yet is before it in the order."""
+        """Return the transactions that precede `t` in the order, but wrote a version that `t` missed."""
         given, rank = self.given, self.rank
-        found = set()
+        suspects = set()
         for step in range(given.first[t], given.last[t]):
-            k, at = given.key[step], given.place[step]
-            if given.kind[step] != READ or at < 0 or given.ordered[k] == UNORDERED:
+            k, read_version = given.key[step], given.place[step]
+            if given.kind[step] != READ or read_version < 0 or given.ordered[k] == UNORDERED:
                 continue
-            for version in range(given.versions[k] + at, given.versions[k + 1]):
+            for version in range(given.versions[k] + read_version, given.versions[k + 1]):
                 writer = given.writers[version]
                 if writer >= 0 and self.happened[writer] and writer != t:
                     if rank[writer] > rank[t]:
                         break
-                    found.add(writer)
-            found.update(writer for writer in self.unread.get(k, ()) if rank[writer] < rank[t])
-        return found
+                    suspects.add(writer)
+            suspects.update(writer for writer in self.unread.get(k, ()) if rank[writer] < rank[t])
+        return suspects
 
     def _path(self, t: int, suspects: set[int]) -> tuple[int, ...]:
-        """The way from one of the suspects to t, if t sees one."""
+        """Return the visibility path from a suspect to `t`, or () if `t` sees no suspect."""
         least = min(self.rank[suspect] for suspect in suspects)
         following = {t: t}
         layer = [t]
@@ -95,12 +94,12 @@ class Visibility:
         return ()
 
     def _seen(self, t: int, least: int) -> list[int]:
-        """Whom t sees itself, as far as they are not before that place in the order."""
+        """Return the transactions that `t` sees directly and whose rank is at least `least`."""
         given, rank = self.given, self.rank
-        found = []
+        visible = []
         before = self.previous[t] if self.previous else -1
         while before >= 0 and rank[before] >= least:
-            found.append(before)
+            visible.append(before)
             before = -1 if self.closed else self.previous[before]
         acknowledged_steps = range(given.first[t], given.last[t]) if given.outcome[t] == OK else ()
         for step in acknowledged_steps:
@@ -115,7 +114,7 @@ class Visibility:
                     if rank[writer] < least:
                         break
                     if writer != t:
-                        found.append(writer)
+                        visible.append(writer)
         if self.steps > STEPS:
             raise TooLongError
-        return found
+        return visible

@@ -1,4 +1,4 @@
-// Transactions as a Python module, in the limited API. What each function takes is in kernel.py.
+// The Python binding, which uses the limited API. kernel.py shows the arguments of each function.
 #include "../../../splitbrain/support/python.hpp"
 
 #include <deque>
@@ -23,7 +23,7 @@ auto without_gil(Body body) {
     return body();
 }
 
-// The columns of the caller, held as long as this lives.
+// Holds the buffers of the caller's columns, and releases them on destruction.
 class Held {
 public:
     Held() = default;
@@ -91,7 +91,7 @@ PyObject* find_dependencies(PyObject*, PyObject* columns) {
     });
 }
 
-// A graph: transactions, nodes, whether it is split, calls and returns, then the edges: those of `overwrites` first.
+// Parses (transactions, nodes, split, calls, returns, edge columns). The first two edge columns are `overwrites`.
 Graph graph_of(Held& held, PyObject* arguments) {
     Graph graph;
     int split = 0;

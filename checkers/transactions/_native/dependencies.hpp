@@ -1,4 +1,4 @@
-// What must come before what: the native twin of dependencies.py, which says why.
+// Finds dependencies between transactions. dependencies.py is the equivalent in Python, and explains the algorithm.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@ private:
     const Transactions& given_;
 
 public:
-    // Who appended to a list what nobody has read, and who has read all of it.
+    // For one list: the writers of appends that were never read, and the readers of its longest observed version.
     struct Unread {
         int32_t key;
         std::vector<int32_t> writers, readers;
@@ -106,7 +106,7 @@ private:
         }
     }
 
-    // What a transaction has done to a key so far.
+    // One transaction's reads and writes of a key so far.
     struct Use {
         int32_t by = -1, known = -1, own = 0, own_first = 0, own_last = 0;
     };

@@ -1,4 +1,4 @@
-// Orders of transactions, and cycles that forbid them: the native twin of precedence.py, which says why.
+// Orders and cycles of the precedence graph. precedence.py is the equivalent in Python, and explains the algorithms.
 #pragma once
 
 #include <algorithm>
@@ -8,10 +8,10 @@
 
 namespace splitbrain {
 
-// For each node others, one after the other.
+// Adjacency lists in compressed sparse row format.
 class Neighbours {
 public:
-    // `each(add)` calls `add(from, to)` for every edge, twice in the same order.
+    // `each(add)` must call `add(from, to)` for every edge. It is called twice, and must use the same order.
     template <class Each>
     Neighbours(int32_t nodes, Each each) : first_(static_cast<size_t>(nodes) + 2) {
         each([&](int32_t from, int32_t) { ++first_[from + 2]; });
@@ -71,7 +71,7 @@ struct Graph {
         return fits(overwrites, nodes);
     }
 
-    // For each node those that have to come later.
+    // The direct successors of each node.
     Neighbours successors() const {
         return Neighbours(size(), [this](auto add) {
             const int32_t commit = split ? nodes : 0;
@@ -86,7 +86,7 @@ struct Graph {
     }
 };
 
-// Puts the nodes that come too late into `late`. False if there is a cycle.
+// Appends to `late` the commit nodes that are forced past their transaction's return. Returns false on a cycle.
 inline bool schedule(const Graph& graph, std::vector<int32_t>& late) {
     const Neighbours after = graph.successors();
     const int32_t size = after.size();
@@ -112,7 +112,7 @@ inline bool schedule(const Graph& graph, std::vector<int32_t>& late) {
     return true;
 }
 
-// For each node the number of its strongly connected component, -1 where it is alone (Tarjan 1972).
+// The strongly connected component of each node, or -1 if the component has only that node (Tarjan 1972).
 inline std::vector<int32_t> components(const Neighbours& after) {
     const int32_t size = after.size();
     std::vector<int32_t> index(size), low(size), found(size, -1), stack, path;
@@ -190,7 +190,7 @@ inline std::vector<int32_t> cycle(const Graph& graph, int64_t allowed) {
     return best;
 }
 
-// A short path of nodes that have to follow each other, though the last had returned before the first was called.
+// A short path that contradicts real time: its last transaction returned before its first was called.
 inline std::vector<int32_t> overtaking(const Graph& graph, const Array<int32_t>& late, int64_t allowed) {
     const Neighbours earlier = graph.successors().reversed();
     std::vector<int32_t> seen(earlier.size(), -1), following(earlier.size()), best, layer, reached;
@@ -223,7 +223,7 @@ inline std::vector<int32_t> overtaking(const Graph& graph, const Array<int32_t>&
     return best;
 }
 
-// All transactions of a graph without cycles, by their returns as far as the edges allow.
+// Sorts the transactions topologically by the acyclic `before` edges, staying close to return order.
 inline std::vector<int32_t> chronological(const Graph& graph, const Array<int32_t>& ret) {
     const Neighbours earlier(graph.transactions, [&](auto add) {
         for (const Pairs& edges : graph.before)

@@ -1,4 +1,5 @@
-// Whether everybody sees all that was written by those whom he sees: the native twin of visibility.py, which says why.
+// Checks that a transaction sees all writes of the transactions that it sees. visibility.py is the equivalent in
+// Python, and explains the algorithm.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +13,7 @@ struct TooLong {};
 
 class Visibility {
 public:
-    // `order` has the transactions that took effect, each after those whom it sees. `previous` is empty where sessions do
-    // not matter.
+    // `order` lists each transaction after the ones that it sees. `previous` is empty if the level ignores sessions.
     Visibility(const Transactions& given, const Array<uint8_t>& happened, const Array<int32_t>& order,
                const Array<int32_t>& previous, bool closed, int64_t allowed)
         : given_(given), happened_(happened), previous_(previous), closed_(closed), allowed_(allowed), rank_(given.outcome.size, -1),
@@ -24,7 +24,7 @@ public:
                 if (given.kind[step] == write && !given.place[step] && happened[t]) unread_[given.key[step]].push_back(t);
     }
 
-    // Transactions of which each sees the one before, while the last misses a write of the first.
+    // A path in which each transaction sees the previous one, but the last misses a write of the first. Empty if none.
     std::vector<int32_t> missed() {
         for (int32_t t = 0; t < given_.size(); ++t) {
             if (given_.outcome[t] != ok) continue;
@@ -38,7 +38,7 @@ public:
     }
 
 private:
-    // Who wrote later versions of what the transaction has read, and yet is before it in the order.
+    // Collects in `suspects_` the transactions that precede t in the order, but wrote a version that t missed.
     void find_later_writers(int32_t t) {
         suspects_.clear();
         const auto suspect = [&](int32_t writer) {
@@ -58,7 +58,7 @@ private:
         }
     }
 
-    // The way from one of the suspects to the transaction, if it sees one.
+    // The visibility path from a suspect to t, or an empty one if t sees no suspect.
     std::vector<int32_t> path_to(int32_t t) {
         int32_t least = never;
         for (const int32_t suspect : suspects_) least = std::min(least, rank_[suspect]);
@@ -87,7 +87,7 @@ private:
         return path;
     }
 
-    // Whom a transaction sees itself, as far as they are not before that place in the order.
+    // Collects in `seen_` the transactions that t sees directly and whose rank is at least `least`.
     void find_seen(int32_t t, int32_t least) {
         seen_.clear();
         int32_t before = previous_.size ? previous_[t] : -1;
