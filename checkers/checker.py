@@ -1,4 +1,4 @@
-"""The interface of a checker, which judges a history within a budget, afterwards or while it is recorded."""
+"""The checker interface and its resource budget. A checker examines a complete history, or one being recorded."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -43,11 +43,11 @@ class Budget:
         ) -> None: ...  # fmt: skip
 
     def __post_init__(self) -> None:
-        """Take numbers of any library, and "3s" for `seconds`. Raises UsageError for what is no such amount."""
-        given: Any = self.seconds
-        seconds = seconds_of("the budget", given)
+        """Accept any numeric type, and durations such as "3s" for `seconds`. Raise UsageError for invalid limits."""
+        raw: Any = self.seconds
+        seconds = seconds_of("the budget", raw)
         if seconds is not None and (not _is_number(seconds) or not 0 <= seconds <= FOREVER):
-            raise UsageError(f"seconds is {given!r}: pass a number of seconds, as in Budget(seconds=5), or None")
+            raise UsageError(f"seconds is {raw!r}: pass a number of seconds, as in Budget(seconds=5), or None")
         object.__setattr__(self, "seconds", None if seconds is None else float(seconds))
         for name, example in (("configurations", "1_000_000"), ("bytes", "2 * 1024**3")):
             amount: Any = getattr(self, name)
@@ -66,7 +66,7 @@ class Budget:
 
 
 def budget_of(given: Budget | Duration | None) -> Budget:
-    """The budget for a check, of which a user may give only the seconds. Raises UsageError for anything else."""
+    """Convert a duration, or None for the defaults, to a budget. Raise UsageError for an invalid value."""
     if isinstance(given, Budget):
         return given
     if given is None:
@@ -75,24 +75,24 @@ def budget_of(given: Budget | Duration | None) -> Budget:
 
 
 FOREVER: Final = 1e9
-"""Seconds, 30 years: whoever gives more means nanoseconds."""
+"""Maximum time limit in seconds (about 30 years). A larger value was probably meant as nanoseconds."""
 
 
-def _is_number(given: object) -> bool:
-    return isinstance(given, Real) and not isinstance(given, bool)
+def _is_number(value: object) -> bool:
+    return isinstance(value, Real) and not isinstance(value, bool)
 
 
 class Stream(Protocol):
-    """Looks at a history while it happens.
+    """Checks a history incrementally while it is recorded.
 
-    `given_up` names what it cannot follow any more: only the check of the whole history will tell.
+    `given_up` lists the keys that it no longer tracks. Only the final check covers them.
     """
 
     @property
     def given_up(self) -> Sequence[Value]: ...
 
     def feed(self, event: Event) -> Violation | None:
-        """Take the next event. A violation if it is the first to show that something is wrong."""
+        """Process the next event, and return a violation if this event is the first to reveal it."""
 
 
 class Checker(Protocol):
@@ -109,30 +109,30 @@ class Checker(Protocol):
 
 @runtime_checkable
 class StreamedChecker(Checker, Protocol):
-    """A checker that can also look at a history while it happens."""
+    """A checker that can also check a history while it is recorded."""
 
     def stream(self) -> Stream: ...
 
 
 @runtime_checkable
 class StagedChecker(Checker, Protocol):
-    """A checker that knows whether a history is right before it has found what shows it."""
+    """A checker that can report its verdict before it has found a counterexample."""
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdict as soon as it is decided, then again whenever more is known of why: the last is that of `check`.
+        """Yield the verdict as soon as it is known, and again as its explanation grows. `check` returns the last one.
 
-        The validity is that of the first. The time that the caller takes between two of them does not count.
+        The validity never changes. Time that the caller spends between verdicts is not charged to the budget.
         """
 
 
 def model_in(checker: object) -> Model | None:
-    """The model by which a checker judges, if it has one."""
+    """Return the checker's model, if it has one."""
     model = getattr(checker, "model", None)
     return model if isinstance(model, Model) else None
 
 
 def stages(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
-    """Judge a history in stages, by any checker: one without stages gives its only verdict."""
+    """Yield the verdicts of a `StagedChecker`, or the single verdict of any other checker."""
     if isinstance(checker, StagedChecker):
         yield from checker.stages(history, budget)
     else:

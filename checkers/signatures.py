@@ -1,4 +1,4 @@
-"""Signatures say which operations a checker judges, and which shapes their inputs and outputs have."""
+"""Signatures declare the operations that a checker supports, and the shapes of their inputs and outputs."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final, TypeAlias
@@ -10,9 +10,9 @@ from splitbrain.histories.operation import Value
 
 
 class Shape:
-    """The values of one of some types, such as `tuple[int, ...]`. `words` describe them in a message.
+    """Matches values of any of the given types, such as `tuple[int, ...]`. `words` describes it in error messages.
 
-    Nothing is converted: true is not a whole number, and "1" is not either.
+    There is no coercion: neither true nor "1" is an integer.
     """
 
     def __init__(self, words: str, *types: Any) -> None:
@@ -45,15 +45,15 @@ class Signature(Struct, frozen=True):
     judged: bool = True
     """False for operations that are expected in the history, but on which the verdict does not depend."""
     mismatch: Callable[[Value, Value], str] | None = None
-    """Given the input and the output, says why the output is no answer to this input; "" if it can be one."""
+    """Takes the input and the output, and returns why they cannot belong together, or "" if they can."""
 
 
 Signatures: TypeAlias = Mapping[str, Signature]
-"""By the name of the operation."""
+"""Signatures by operation name."""
 
 
 def signatures_of(checker: object, history: History) -> Signatures | None:
-    """The result of the checker's method `signatures(history)`. None without it: the checker takes any operation."""
+    """Return `checker.signatures(history)`, or None if the checker has no such method and accepts any operation."""
     declare = getattr(checker, "signatures", None)
     declared: Signatures | None = declare(history) if callable(declare) else None
     return declared

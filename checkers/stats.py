@@ -13,35 +13,35 @@ from .checker import Budget, Checker
 from .verdict import Validity, Verdict
 
 ENOUGH = 20
-"""An `f` invoked at least this often, of which none was `ok`, makes a history vacuous."""
+"""A history is inconclusive if one type of operation was invoked at least this often and never succeeded."""
 
 CRASH = "crash"
 """The operation with which Jepsen's Kafka workload ends a client. It is never ok."""
 
 LONGEST = 120
-"""Characters of an error that are repeated."""
+"""Maximum length of a quoted error, in characters."""
 
 ERRORS = "; errors: "
-"""Stands before the errors in a sentence."""
+"""Introduces the list of errors in a verdict's reason."""
 
 PARTICULAR = r"\d+(\.\d+)+|\d{4,}"
 """Times, addresses, ports and ids, which differ between errors of one kind. Status codes such as 503 do not."""
 
 
 def vacuous(history: History) -> str | None:
-    """Why the history proves nothing: no operation was `ok`, or none of an `f` invoked often. None if it may."""
+    """Return why the history is inconclusive, or None: no operation succeeded, or none of a frequent type did."""
     counts = count(history)
-    if not any(of["ok"] for of in counts.values()):
+    if not any(tally["ok"] for tally in counts.values()):
         return f"none of the {len(history)} operations was ok{commonest_errors(history.operations)}"
-    for f, of in counts.items():
-        if not of["ok"] and of["invoked"] >= ENOUGH and f != CRASH:
+    for f, tally in counts.items():
+        if not tally["ok"] and tally["invoked"] >= ENOUGH and f != CRASH:
             errors = commonest_errors([op for op in history.operations if op.f == f])
-            return f"none of the {of['invoked']} operations {f} was ok{errors}"
+            return f"none of the {tally['invoked']} operations {f} was ok{errors}"
     return None
 
 
 def commonest_errors(operations: Sequence[Operation]) -> str:
-    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked"`."""
+    """Return a suffix for a verdict's reason, such as `; errors: 31 × "database is locked"`, or ""."""
     errors = frequent_errors(operations)
     return errors and ERRORS + errors
 
@@ -66,9 +66,9 @@ def displayed_error(error: str) -> str:
     """
     if error == "no answer within … s":  # Timeouts of different lengths were counted together.
         return "no response before the timeout"
-    found = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
-    if found:
-        return f"no response within {float(found[1]):.3g} s"
+    match = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
+    if match:
+        return f"no response within {float(match[1]):.3g} s"
     return re.sub(r"^no answer within", "no response within", error)
 
 
@@ -78,7 +78,7 @@ def _short(error: str) -> str:
 
 
 def count(history: History) -> dict[str, dict[str, int]]:
-    """For each `f`, by name, how many operations were `invoked`, and how many ended `ok`, `fail` and `info`."""
+    """Count the `invoked`, `ok`, `fail` and `info` operations for each operation name."""
     seen = Counter(history.counts)
     return {
         f: {
@@ -95,7 +95,7 @@ class _Stats(Struct, frozen=True):
     def check(self, history: History, budget: Budget) -> Verdict:
         counts = count(history)
         why = vacuous(history)
-        ok = sum(of["ok"] for of in counts.values())
+        ok = sum(tally["ok"] for tally in counts.values())
         return Verdict(
             checker=self.name,
             validity=Validity.VALID if why is None else Validity.UNKNOWN,

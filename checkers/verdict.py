@@ -1,4 +1,4 @@
-"""`Verdict` is the result of a checker: valid, invalid or unknown, with a reason and evidence."""
+"""`Verdict` is the result of a checker: valid, invalid or unknown, with a reason and counterexamples."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import InitVar, dataclass, field
@@ -15,7 +15,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.loading import resolve
 
 SHOWN: Final = 10
-"""How many operations evidence names in its line."""
+"""Maximum number of operations in the repr of `Evidence`."""
 
 
 class Validity(StrEnum):
@@ -28,9 +28,9 @@ class Validity(StrEnum):
 
 @dataclass(frozen=True)
 class Dependency:
-    """Of two operations, by index, `before` has to come first; `why` in a few words.
+    """An ordering constraint: the operation with index `before` must precede `after`, for the short reason `why`.
 
-    `kind` is `ww`, `wr`, `rw`, `process` or `realtime`, and "" for several steps in one.
+    `kind` is `ww`, `wr`, `rw`, `process` or `realtime`, or "" for an edge that combines several steps.
     """
 
     before: int
@@ -41,9 +41,9 @@ class Dependency:
 
 @dataclass(frozen=True)
 class PossibleState:
-    """A state that the failing operation could have met, and the index of the operation that produced it, if known.
+    """A state that the failing operation could have seen, and the index of the operation that produced it, if known.
 
-    Either the model has `expected` another response ("" if it names none), or the response fits but `excludes` the
+    Either the model `expected` a different response ("" if it names none), or the response is legal but `excludes` the
     operation with that index.
     """
 
@@ -63,7 +63,7 @@ class StuckPoint:
     order: InitVar[Sequence[int]] = ()
 
     def __post_init__(self, order: Sequence[int]) -> None:
-        object.__setattr__(self, "_order", order)  # It is no field, because it is too long for JSON results.
+        object.__setattr__(self, "_order", order)  # Not a field, because it is too long for JSON results.
 
     @property
     def partial(self) -> Sequence[int]:
@@ -110,11 +110,10 @@ class Evidence:
     is_proof: bool = True
 
     def __repr__(self) -> str:
-        """What is wrong, and which operations show it, in a line."""
-        shown = ", ".join(str(operation.index) for operation in self.operations[:SHOWN])
+        indexes = ", ".join(str(operation.index) for operation in self.operations[:SHOWN])
         more = ", …" if len(self.operations) > SHOWN else ""
         on = "" if self.key is None else f" on key {self.key!r}"
-        return f"<Evidence: {self.anomaly}{on}, operations {shown}{more}>"
+        return f"<Evidence: {self.anomaly}{on}, operations {indexes}{more}>"
 
     @property
     def constraints(self) -> tuple[Operation, ...]:
@@ -125,13 +124,13 @@ class Evidence:
 
 
 def weakened(operation: Operation) -> Operation:
-    """The operation as if nobody had seen its outcome: it may take effect at any time after its call, or never."""
+    """Return the operation with an unknown outcome: it may take effect at any time after its call, or never."""
     return replace(operation, outcome="info", output=None, return_=None, completed=None)
 
 
 @dataclass(frozen=True)
 class Violation:
-    """What was seen while a run went on: `what` is wrong since an operation completed, at a time (nanoseconds)."""
+    """A violation detected during a run: its description, and the completion that revealed it (`time` in ns)."""
 
     what: str
     operation: int
@@ -157,7 +156,7 @@ class Verdict:
     judged: int | None = None
 
     def __post_init__(self) -> None:
-        """Take the words "valid", "invalid" and "unknown" too. Raises UsageError for any other."""
+        """Also accept the strings "valid", "invalid" and "unknown". Raise UsageError for any other validity."""
         if self.validity not in tuple(Validity):
             raise UsageError(f"a verdict must be valid, invalid or unknown, not {self.validity!r}")
         object.__setattr__(self, "validity", Validity(self.validity))
@@ -168,15 +167,14 @@ class Verdict:
         return self.validity.value
 
     def __bool__(self) -> bool:
-        """Whether it is valid, so that `assert check(history)` says what it seems to say."""
+        """Return whether the verdict is valid, so that `assert check(history)` works as expected."""
         return self.validity is Validity.VALID
 
     def __repr__(self) -> str:
-        """The judgement in a line."""
         return f"<Verdict: {self.grade}, {self.reason}>"
 
     def _repr_html_(self) -> str:
-        """What a notebook shows."""
+        """Render the verdict in a notebook."""
         return cast(str, resolve("splitbrain.reports.html.notebook:verdict_html")(self, self._history))
 
     def explain(self, history: History | None = None) -> str:
@@ -189,14 +187,15 @@ class Verdict:
             raise UsageError("explain() needs the history that was checked: verdict.explain(history)")
         if not isinstance(known, History):
             raise argument_error("explain() takes the history that was checked", known, as_history(known))
-        if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):  # it has no evidence
+        # These rows cover verdicts that have no counterexample.
+        if rows := resolve("splitbrain.reports.counterexample.explain:named_rows")(self, known):
             return "\n".join((self.reason, *rows))
         return "\n".join(resolve("splitbrain.reports.counterexample.explain:explain")(self, known))
 
     def of(self, history: History) -> "Verdict":
         """Return this verdict with its history attached, for display in notebooks."""
-        remembering = replace_data(self)
-        object.__setattr__(remembering, "_history", history)
-        return remembering
+        attached = replace_data(self)
+        object.__setattr__(attached, "_history", history)
+        return attached
 
     _history: ClassVar[History | None] = None

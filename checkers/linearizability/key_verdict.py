@@ -9,10 +9,10 @@ from .engines.engine import EngineResult
 
 
 class KeyVerdict(Struct, frozen=True):
-    """What was found out about the operations of one object, called by its `key`.
+    """The verdict for one object.
 
-    `result` is the engine's (see engines/choose.py), its order verified. `reason` says why it is unknown, how far the
-    engine got and what to try; or what is wrong where the engine knows.
+    `result` comes from the engine, and any linearization in it is verified. For an unknown verdict, `reason` gives the
+    limit, the search's progress and advice. For an invalid one, it describes the violation if the engine identified it.
     """
 
     key: Value

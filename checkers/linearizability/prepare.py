@@ -14,7 +14,7 @@ from ..models.values import canonical
 
 
 def relevant(model: Model, operations: Sequence[Operation]) -> list[Operation]:
-    """Leave out failures, which did not happen, and reads without an answer, which say nothing."""
+    """Drop failed operations, which had no effect, and pending reads, which constrain nothing."""
     return [
         operation
         for operation in operations
@@ -23,55 +23,55 @@ def relevant(model: Model, operations: Sequence[Operation]) -> list[Operation]:
 
 
 def simplify(model: Model, operations: Sequence[Operation]) -> list[Operation]:
-    """Make the relevant operations of one object fewer and shorter: they stay linearizable exactly if they were.
+    """Simplify the relevant operations of one object without changing the verdict.
 
-    First, a write of unknown outcome that no completed operation observes is left out: without it, a linearization is
-    still one. Second, a value that only one operation can have written was written before any read of it had returned,
-    and was read after its write was called: intervals shrink to that. (etcd's robustness tests do the same with the
-    help of the write-ahead log; here the history itself is enough.)
+    First, omit pending writes that no completed operation observes: removing one from a linearization leaves a
+    linearization. Second, narrow intervals: a value with only one possible writer was written before any read of it
+    returned, and read after that write was called. etcd's robustness tests do the same using the write-ahead log; here
+    the history is enough.
     """
     observed = _observed(model, operations)
-    kept = [each for place, each in enumerate(operations) if each.return_ is not None or place in observed]
-    return _tightened(model, kept)
+    remaining = [each for i, each in enumerate(operations) if each.return_ is not None or i in observed]
+    return _tightened(model, remaining)
 
 
 def _observed(model: Model, operations: Sequence[Operation]) -> set[int]:
-    """The places of the unanswered writes that an answered operation, or a write so found, observes and may follow.
+    """Return the list indices of pending writes that a completed operation may observe, directly or transitively.
 
-    A write waits under each mark that it leaves, and only until it is found. So few pairs are looked at.
+    To avoid comparing all pairs, writes are indexed by their marks (`Model.marks`), and removed once observed.
     """
     marks = model.marks if model.access is None else partial(_marks_of_register, model.access)
-    unanswered = [place for place, each in enumerate(operations) if each.return_ is None]
+    pending = [i for i, each in enumerate(operations) if each.return_ is None]
     waiting: dict[Hashable, list[int]] = {}  # the earliest call comes last
-    for place in sorted(unanswered, key=lambda place: -operations[place].call):
-        for mark in marks(operations[place]).leaves:
-            waiting.setdefault(mark, []).append(place)
-    found: set[int] = set()
+    for i in sorted(pending, key=lambda i: -operations[i].call):
+        for mark in marks(operations[i]).leaves:
+            waiting.setdefault(mark, []).append(i)
+    observed: set[int] = set()
     observers = [each for each in operations if each.return_ is not None]
-    while observers and len(found) < len(unanswered):
+    while observers and len(observed) < len(pending):
         observer = observers.pop()
         for mark in marks(observer).needs:
             writes, unobserved = waiting.get(mark, []), []
             while writes and not observer.precedes(operations[writes[-1]]):
-                place = writes.pop()
-                if place in found:
+                i = writes.pop()
+                if i in observed:
                     continue
-                if model.access is not None or model.observes(observer, operations[place]):
-                    found.add(place)
-                    observers.append(operations[place])
+                if model.access is not None or model.observes(observer, operations[i]):
+                    observed.add(i)
+                    observers.append(operations[i])
                 else:
-                    unobserved.append(place)
+                    unobserved.append(i)
             writes += reversed(unobserved)
-    return found
+    return observed
 
 
 def _marks_of_register(access: Callable[[Operation], Access], operation: Operation) -> Marks:
-    """An operation observes the writes of the value that it found, and all if it only knows what it did not find."""
-    done = access(operation)
-    leaves = () if done.writes is ANY else ("any value", ("value", done.writes))
-    if done.differs is not ANY:
+    """Return a register operation's marks. It observes the writes of the value read, or all writes if a CAS failed."""
+    effect = access(operation)
+    leaves = () if effect.writes is ANY else ("any value", ("value", effect.writes))
+    if effect.differs is not ANY:
         return Marks(leaves, ("any value",))
-    return Marks(leaves, () if done.reads is ANY else (("value", done.reads),))
+    return Marks(leaves, () if effect.reads is ANY else (("value", effect.reads),))
 
 
 def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
@@ -79,20 +79,20 @@ def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
         return operations
     accesses = [model.access(operation) for operation in operations]
     writers: dict[Hashable, int | None] = {canonical(model.initial): None}
-    for place, access in enumerate(accesses):
+    for i, access in enumerate(accesses):
         if access.writes is not ANY:
-            writers[access.writes] = None if access.writes in writers else place
-    found_by = [
-        (writer, place)
-        for place, access in enumerate(accesses)
-        if access.reads is not ANY and (writer := writers.get(access.reads)) is not None and writer != place
+            writers[access.writes] = None if access.writes in writers else i
+    reads_from = [
+        (writer, i)
+        for i, access in enumerate(accesses)
+        if access.reads is not ANY and (writer := writers.get(access.reads)) is not None and writer != i
     ]
     ends = _spread(
-        [inf if each.return_ is None else each.return_ for each in operations], [(b, a) for a, b in found_by]
+        [inf if each.return_ is None else each.return_ for each in operations], [(b, a) for a, b in reads_from]
     )
-    calls = [-call for call in _spread([-operation.call for operation in operations], found_by)]
+    calls = [-call for call in _spread([-operation.call for operation in operations], reads_from)]
     if any(end < call for call, end in zip(calls, ends, strict=True)):
-        return operations  # Not linearizable; the engine will find out without this.
+        return operations  # The history is invalid. Let the engine report it.
     return [
         operation
         if (call, end) == (operation.call, operation.return_)
@@ -102,15 +102,15 @@ def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
 
 
 def _spread(bounds: list[float], edges: list[tuple[int, int]]) -> list[float]:
-    """The bounds with each lowered to that of its lowest predecessor, along edges (from, to)."""
+    """Lower each bound to the minimum among its ancestors, along the edges (from, to). Modifies `bounds`."""
     following: dict[int, list[int]] = {}
     for before, after in edges:
         following.setdefault(before, []).append(after)
-    work = [(bounds[place], place) for place in following]
+    work = [(bounds[node], node) for node in following]
     heapify(work)
     while work:
-        bound, place = heappop(work)
-        for after in following.get(place, ()):
+        bound, node = heappop(work)
+        for after in following.get(node, ()):
             if bound < bounds[after]:
                 bounds[after] = bound
                 heappush(work, (bound, after))

@@ -10,14 +10,14 @@ from ..checker import Budget
 from .engines.meter import Limits
 
 BETWEEN_LOOKS: Final = 32
-"""Number of steps of a search in Python between two readings of the clock, each of which takes as long as a step."""
+"""Number of Python search steps between clock reads. A clock read costs about as much as a step."""
 
 
 class Deadline:
-    """Counts down the time of a budget, from when it is made.
+    """Counts down a budget's time, starting at creation.
 
-    With `work`, so many seconds of processor time of this thread are the limit too: on a busy machine people get the
-    same evidence, a little later.
+    `work` also limits this thread's CPU time, in seconds. A busy machine then finds the same counterexample, only
+    later.
     """
 
     def __init__(self, budget: Budget, work: float | None = None) -> None:
@@ -26,34 +26,34 @@ class Deadline:
         self._worked = None if work is None else thread_time() + work
 
     def share(self, work: float) -> "Deadline":
-        """A clock for so many seconds of processor time at most, if there is a limit at all."""
+        """Return a deadline that also expires after `work` CPU seconds. An unlimited deadline stays unlimited."""
         left = self.left()
         return self if left.seconds is None else Deadline(left, work)
 
     def limits(self, configurations: int) -> Limits:
-        """What a search may still use: the time that is left, and at most this many configurations."""
-        most = self.budget.configurations
-        fewer = configurations if most is None else min(most, configurations)
-        return Limits(self._seconds(), fewer, self.budget.bytes, self.budget.stop)
+        """Return search limits with the remaining time, and at most this many configurations."""
+        maximum = self.budget.configurations
+        capped = configurations if maximum is None else min(maximum, configurations)
+        return Limits(self._seconds(), capped, self.budget.bytes, self.budget.stop)
 
     def left(self) -> Budget:
-        """What is left of the budget."""
+        """Return the remaining budget."""
         return replace(self.budget, seconds=self._seconds())
 
     def within(self, budget: Budget) -> Budget:
-        """The given budget, with no more seconds than are left here."""
+        """Return `budget` with its time capped at the remaining time."""
         left = self._seconds()
         if left is None or (budget.seconds is not None and budget.seconds < left):
             return budget
         return replace(budget, seconds=left)
 
     def spent(self) -> bool:
-        """Whether the time is used up, or the check was cancelled."""
+        """Return whether the time has run out or the check was cancelled."""
         return self.budget.cancelled or self._seconds() == 0
 
     @contextmanager
     def stopped(self) -> Iterator[None]:
-        """Time that passes in this block is not taken from the budget: the caller has it."""
+        """Pause the wall-clock countdown, for example while the caller handles a yielded verdict."""
         begun = monotonic()
         yield
         if self._deadline is not None:
@@ -66,4 +66,4 @@ class Deadline:
 
 
 UNLIMITED: Final = Deadline(Budget(None, None, None))
-"""A clock that never runs out."""
+"""A deadline that never expires."""

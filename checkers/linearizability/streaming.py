@@ -1,18 +1,21 @@
 """Checks a history while it is recorded, and finds the event at which it stops being linearizable.
 
-All possible configurations are held: just-in-time linearization, as in engines/python/configurations.py, except that
-open operations have no answer yet. A configuration is a state; the open operations that took effect and changed it,
-with what they may answer; for every other open operation what it may answer if it took effect, without changing
-anything, at some moment since its call; and the operations of unknown outcome that did not take effect so far. Only the
-return of an operation makes the checker choose: it tries sequences of operations up to one after which the answer is
-explained.
+This is just-in-time linearization, as in engines/python/configurations.py, except that the responses of open operations
+are not known yet. The checker keeps all possible configurations. Each has a model state and three groups of operations:
 
-A *blind* operation (a write) leaves the same state whatever was there. It is never tried just before another blind one:
-nobody but operations open then could notice that it took effect. Instead, when one of these returns, or the blind one
-itself, and a blind operation was applied since both were called, then the first is put just before that one afterwards.
-So for reads and writes there are about as many configurations as writes that are open.
+- *done*: open operations that have changed the state, each with its allowed responses.
+- *idle*: the other open operations, each with the responses that are allowed if it took effect, without changing the
+  state, at some point since its call.
+- *lost*: operations that ended with an unknown outcome and have not taken effect yet, grouped by kind.
 
-Memory: what is open, and what each may answer; and a count for each kind of operation of unknown outcome.
+The checker branches only when an operation returns. It then tries sequences of operations that explain the response.
+
+A *blind* operation, such as a write, produces the same state from any state. It is never tried directly before another
+blind one, because only operations open at that time could notice it. Instead it is inserted retroactively: when it or
+such an observer returns, it can go just before a blind operation that was applied after both were called. With only
+reads and writes, there are therefore about as many configurations as open writes.
+
+Memory use depends on the open operations, their allowed responses and the lost operations, not on completed ones.
 """
 
 from bisect import bisect_left
@@ -30,12 +33,12 @@ from ..models.values import canonical, format_model_value, hashable
 from ..verdict import Violation
 
 CONFIGURATIONS: Final = 2_000
-"""How many may be held at once for one key; then it is left to the check of the whole history."""
+"""Maximum number of configurations per key. Beyond it, the key is left to the final check."""
 RESERVE: Final = 100
-"""Each operation earns its key as many steps of work as configurations may be held, and so many earnings are saved up.
+"""Each operation earns its key one step per allowed configuration, and the key can save this many operations' credit.
 
-A step tries an operation, or compares two configurations. A key that needs more steps is given up too: with many
-unknown outcomes, the check would otherwise take longer than the run.
+A step tries an operation or compares two configurations. A key that runs out of credit is abandoned too. Otherwise,
+with many unknown outcomes, the check would take longer than the run.
 """
 
 Answers: TypeAlias = frozenset[Hashable]
@@ -43,10 +46,10 @@ Answers: TypeAlias = frozenset[Hashable]
 
 
 class Streaming:
-    """Takes the events of a history one by one.
+    """An incremental linearizability checker.
 
-    It reports exactly where the events so far stop being linearizable, and nothing after that. A key on which too many
-    configurations are possible is given up: it is in `given_up`, and no violation on it will be seen.
+    It reports the exact event at which a key stops being linearizable, and then ignores that key. A key with too many
+    configurations is added to `given_up`, and its later violations go undetected.
     """
 
     def __init__(self, model: Model, configurations: int = CONFIGURATIONS) -> None:
@@ -59,22 +62,22 @@ class Streaming:
 
     @property
     def configurations(self) -> int:
-        """How many are held, of all keys."""
+        """The number of configurations in memory, over all keys."""
         return sum(len(one.configurations) for one in self._objects.values() if one is not None)
 
     def feed(self, event: Event) -> Violation | None:
-        """Take the next event. A violation if it makes what was taken so far not linearizable.
+        """Process the next event, and return a violation if it makes its key non-linearizable.
 
-        Raises HistoryError for an operation that the model does not know.
+        Raise HistoryError for an operation that the model does not support.
         """
         self._events += 1
         if isinstance(event, Invocation):
             self._invoke(event)
         elif isinstance(event, Completion):
             key = self._key.pop(event.operation)
-            one = self._objects[key]
+            tracker = self._objects[key]
             try:
-                if one is not None and not one.complete(
+                if tracker is not None and not tracker.complete(
                     event.operation, event.outcome, to_value(event.output), self._events
                 ):
                     self._objects[key] = None
@@ -96,25 +99,25 @@ class Streaming:
             invoked=event.time,
         )
         if event.f not in self._model.functions:
-            known = ", ".join(sorted(self._model.functions))
+            supported = ", ".join(sorted(self._model.functions))
             raise HistoryError(
-                f"operation {event.operation} is a {event.f}: the model {self._model.name} supports {known}"
+                f"operation {event.operation} is a {event.f}: the model {self._model.name} supports {supported}"
             )
         key = self._model.partition(operation)
         self._key[event.operation] = key
         if key not in self._objects:
             self._objects[key] = _Object(self._model, self._limit)
-        one = self._objects[key]
-        if one is not None:
-            one.invoke(operation)
+        tracker = self._objects[key]
+        if tracker is not None:
+            tracker.invoke(operation)
 
 
 class _TooManyError(Exception):
-    """There are more configurations than may be held, or they cost too much work."""
+    """A key exceeded its configuration limit or its work credit."""
 
 
 class _Credit:
-    """The steps of work that are left for one key. They are counted, and not timed, so that a run can be repeated."""
+    """The remaining work for one key. It counts steps instead of time, so that runs are deterministic."""
 
     def __init__(self, earning: int) -> None:
         self._earning = earning
@@ -130,47 +133,47 @@ class _Credit:
 
 
 class _Idle(NamedTuple):
-    """What an operation may answer having changed nothing, and the event at which a blind one was applied last."""
+    """An idle operation's allowed responses, and the last event since its call that applied a blind one (or 0)."""
 
     answers: Answers
     blind_at: int = 0
 
 
 class _Configuration(NamedTuple):
-    """`done`: open operations that changed the state. `idle`: all other open ones. `lost`: of each kind the calls."""
+    """A search state; see the module docstring. `lost` maps each kind of operation to its sorted call positions."""
 
     state: State
     done: Mapping[int, Answers]
     idle: Mapping[int, _Idle]
     lost: Mapping[Hashable, tuple[int, ...]]
     just_blind: bool = False
-    """Whether the operation applied last is a blind one, which is worth it only if something comes of it."""
+    """Whether the last applied operation was blind, in which case the next one must not be."""
 
     def key(self) -> Hashable:
         return canonical(self.state), frozenset(self.done.items()), self.just_blind
 
     def without(self, index: int) -> "_Configuration":
-        """The configuration when the open operation has returned."""
-        done = {one: answers for one, answers in self.done.items() if one != index}
-        idle = {one: what for one, what in self.idle.items() if one != index}
+        """Return the configuration without an operation that has ended."""
+        done = {other: outputs for other, outputs in self.done.items() if other != index}
+        idle = {other: entry for other, entry in self.idle.items() if other != index}
         return self._replace(done=done, idle=idle, just_blind=False)
 
     def with_one_less(self, kind: Hashable, before: float = inf) -> "_Configuration":
-        """Without the last called of those lost before some event: the others can take effect at more moments."""
+        """Use up the latest lost operation of this kind called before `before`. Earlier ones are more flexible."""
         calls = self.lost[kind]
-        place = bisect_left(calls, before) - 1
-        left = {**self.lost, kind: calls[:place] + calls[place + 1 :]}
-        return self._replace(lost={kind: calls for kind, calls in left.items() if calls})
+        i = bisect_left(calls, before) - 1
+        remaining = {**self.lost, kind: calls[:i] + calls[i + 1 :]}
+        return self._replace(lost={kind: calls for kind, calls in remaining.items() if calls})
 
     def dominates(self, other: "_Configuration") -> bool:
-        """Whether all that the other can become this one can become too; they have the same key."""
+        """Return whether this configuration allows every continuation of `other`, which must have the same key."""
         for kind, calls in other.lost.items():
             own = self.lost.get(kind, ())
             if len(own) < len(calls) or any(mine > call for mine, call in zip(own, calls, strict=False)):
                 return False
         return all(
-            self.idle[index].answers >= what.answers and self.idle[index].blind_at >= what.blind_at
-            for index, what in other.idle.items()
+            self.idle[index].answers >= entry.answers and self.idle[index].blind_at >= entry.blind_at
+            for index, entry in other.idle.items()
         )
 
 
@@ -182,7 +185,7 @@ class _Object:
         self.limit = limit
         self.open: dict[int, Operation] = {}
         self.kinds: dict[Hashable, Operation] = {}
-        """One operation of each kind of lost ones."""
+        """A representative operation for each kind in `lost`."""
         self.blind: dict[int, bool] = {}
         self.configurations = [_Configuration(model.initial, {}, {}, {})]
         self.credit = _Credit(limit)
@@ -197,7 +200,7 @@ class _Object:
         ]
 
     def complete(self, index: int, outcome: Outcome, output: Value, now: int) -> bool:
-        """Take in the completion. Whether there is a linearization."""
+        """Process a completion, and return whether the object is still linearizable."""
         self.now = now
         self.credit.earn()
         if outcome == "ok":
@@ -213,147 +216,150 @@ class _Object:
         return bool(self.configurations)
 
     def _lose(self, operation: Operation) -> None:
-        """From now on it may take effect at any time, or never."""
+        """Record an unknown outcome: the operation may now take effect at any time, or never."""
         kind = operation.f, canonical(operation.input), self.model.beside(operation)
-        kept = _Frontier(self.credit)
+        frontier = _Frontier(self.credit)
         for each in self.configurations:
             after = each.without(operation.index)
             if operation.index not in each.done and not self.model.is_read(operation):
                 self.kinds.setdefault(kind, operation)
                 calls = tuple(sorted((*each.lost.get(kind, ()), operation.call)))
                 after = after._replace(lost={**each.lost, kind: calls})
-            kept.add(after)
-        self.configurations = kept.all()
+            frontier.add(after)
+        self.configurations = frontier.all()
 
     def _returned(self, index: int, output: Value) -> list[_Configuration]:
-        """The configurations in which the operation took effect and may have answered this."""
+        """Return the configurations in which the operation has taken effect with this output."""
         ready, seen = _Frontier(self.credit), _Frontier(self.credit)
-        # With each, whether one that is ready led to it: then nothing counts but that the operation itself is applied.
+        # The flag says that an ancestor already explains the output. Then only applying the operation itself adds a
+        # result.
         work: list[tuple[_Configuration, bool]] = []
-        for each in self.configurations:
-            before = [*self._inserted(each, index, output)] if index in each.idle else []
-            for after in before:
+        for current in self.configurations:
+            inserted = [*self._inserted(current, index, output)] if index in current.idle else []
+            for after in inserted:
                 ready.add(after)
-            work.append((each, self.blind[index] and bool(before)))
+            work.append((current, self.blind[index] and bool(inserted)))
         while work:
-            each, known = work.pop()
-            if not seen.add(each):
+            current, explained = work.pop()
+            if not seen.add(current):
                 continue
             if len(seen) + len(ready) > self.limit:
                 raise _TooManyError
-            if index in each.done:
-                if self._agrees(output, each.done[index]):
-                    ready.add(each.without(index))
+            if index in current.done:
+                if self._agrees(output, current.done[index]):
+                    ready.add(current.without(index))
                 continue
-            if not known and self._agrees(output, each.idle[index].answers):
-                known = True
-                ready.add(each.without(index))
-            if not (known and self.model.is_read(self.open[index])):
-                work += [(after, known) for after in self._applied(each, index, output)]
+            if not explained and self._agrees(output, current.idle[index].answers):
+                explained = True
+                ready.add(current.without(index))
+            if not (explained and self.model.is_read(self.open[index])):
+                work += [(after, explained) for after in self._applied(current, index, output)]
         return ready.all()
 
-    def _applied(self, each: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
-        """The configuration with one operation more."""
-        for other in each.idle:
+    def _applied(self, config: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
+        """Yield the successors that apply one more idle or lost operation."""
+        for other in config.idle:
             operation = self.open[other]
-            for answers, following in self._steps(each, operation):
+            for outputs, following in self._steps(config, operation):
                 if (
-                    self._agrees(output, answers)
+                    self._agrees(output, outputs)
                     if other == index
-                    else self._leads_on(each, other, following, index, output)
+                    else self._leads_on(config, other, following, index, output)
                 ):
-                    done = {**each.done, other: answers}
-                    idle = {one: what for one, what in each.idle.items() if one != other}
-                    yield self._moved(each._replace(done=done, idle=idle), operation, following)
-        for kind in each.lost:
+                    done = {**config.done, other: outputs}
+                    idle = {one: entry for one, entry in config.idle.items() if one != other}
+                    yield self._moved(config._replace(done=done, idle=idle), operation, following)
+        for kind in config.lost:
             operation = self.kinds[kind]
-            for _, following in self._steps(each, operation):
-                if self._leads_on(each, operation.index, following, index, output):
-                    yield self._moved(each.with_one_less(kind), operation, following)
+            for _, following in self._steps(config, operation):
+                if self._leads_on(config, operation.index, following, index, output):
+                    yield self._moved(config.with_one_less(kind), operation, following)
 
-    def _leads_on(self, each: _Configuration, applied: int, following: State, index: int, output: Value) -> bool:
-        """Whether an operation is not blind, or something can come of the state that it leaves."""
+    def _leads_on(self, config: _Configuration, applied: int, following: State, index: int, output: Value) -> bool:
+        """Return whether an operation is worth applying: it is not blind, or another operation can use its state."""
         if not self.blind[applied] or self._agrees(output, self.unchanged(following, self.open[index])):
             return True
-        after = each._replace(state=following, just_blind=True)
-        others = [self.open[other] for other in each.idle if not self.blind[other]]
-        others += [operation for kind in each.lost if not self.blind[(operation := self.kinds[kind]).index]]
+        after = config._replace(state=following, just_blind=True)
+        others = [self.open[other] for other in config.idle if not self.blind[other]]
+        others += [operation for kind in config.lost if not self.blind[(operation := self.kinds[kind]).index]]
         return any(self._steps(after, other) for other in others)
 
-    def _steps(self, each: _Configuration, operation: Operation) -> list[tuple[Answers, State]]:
-        """What the operation may answer, and the states that follow: other ones, unless it is blind."""
+    def _steps(self, config: _Configuration, operation: Operation) -> list[tuple[Answers, State]]:
+        """Return (allowed responses, next state) pairs. Unless the operation is blind, include only changed states."""
         self.credit.spend(1)
         blind = self.blind[operation.index]
-        if self.model.is_read(operation) or (blind and each.just_blind):
+        if self.model.is_read(operation) or (blind and config.just_blind):
             return []
-        found: dict[Hashable, tuple[set[Hashable], State]] = {}
-        for answer, following in self.model.step(each.state, operation):
-            found.setdefault(canonical(following), (set(), following))[0].add(hashable(answer))
+        by_state: dict[Hashable, tuple[set[Hashable], State]] = {}
+        for output, following in self.model.step(config.state, operation):
+            by_state.setdefault(canonical(following), (set(), following))[0].add(hashable(output))
         if not blind:
-            found.pop(canonical(each.state), None)
-        return [(frozenset(answers), following) for answers, following in found.values()]
+            by_state.pop(canonical(config.state), None)
+        return [(frozenset(outputs), following) for outputs, following in by_state.values()]
 
-    def _moved(self, each: _Configuration, operation: Operation, following: State) -> _Configuration:
-        """The configuration in its next state, in which all idle operations may have taken effect."""
+    def _moved(self, config: _Configuration, operation: Operation, following: State) -> _Configuration:
+        """Move to the next state, and add the responses that it allows to each idle operation."""
         blind = self.blind[operation.index]
         idle = {
-            one: _Idle(what.answers | self.unchanged(following, self.open[one]), self.now if blind else what.blind_at)
-            for one, what in each.idle.items()
+            index: _Idle(
+                entry.answers | self.unchanged(following, self.open[index]), self.now if blind else entry.blind_at
+            )
+            for index, entry in config.idle.items()
         }
-        return each._replace(state=following, idle=idle, just_blind=blind)
+        return config._replace(state=following, idle=idle, just_blind=blind)
 
-    def _inserted(self, each: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
-        """The configurations that the operation returns in thanks to a blind one put just before another.
+    def _inserted(self, config: _Configuration, index: int, output: Value) -> Iterator[_Configuration]:
+        """Yield configurations that explain the output by inserting a blind operation just before an applied one.
 
-        That is the operation itself if it is blind, else one that left something for it to find.
+        The inserted operation is the returning one if that is blind, and otherwise one whose state it observed.
         """
-        at = each.idle[index].blind_at
+        at = config.idle[index].blind_at
         if not at:
             return
-        each = each._replace(just_blind=False)
-        candidates = (index,) if self.blind[index] else each.idle
+        config = config._replace(just_blind=False)
+        candidates = (index,) if self.blind[index] else config.idle
         for other in candidates:
             operation = self.open[other]
             if self.blind[other] and operation.call < at:
-                for answers, left in self._steps(each, operation):
-                    if self._agrees(output, answers if other == index else self.unchanged(left, self.open[index])):
-                        after = self._seen(each, left, at).without(other)
+                for outputs, state in self._steps(config, operation):
+                    if self._agrees(output, outputs if other == index else self.unchanged(state, self.open[index])):
+                        after = self._seen(config, state, at).without(other)
                         yield (
                             after
                             if other == index
-                            else after._replace(done={**after.done, other: answers}).without(index)
+                            else after._replace(done={**after.done, other: outputs}).without(index)
                         )
         if self.blind[index]:
             return
-        for kind, calls in each.lost.items():
+        for kind, calls in config.lost.items():
             operation = self.kinds[kind]
             if self.blind[operation.index] and calls[0] < at:
-                for _, left in self._steps(each, operation):
-                    if self._agrees(output, self.unchanged(left, self.open[index])):
-                        yield self._seen(each.with_one_less(kind, at), left, at).without(index)
+                for _, state in self._steps(config, operation):
+                    if self._agrees(output, self.unchanged(state, self.open[index])):
+                        yield self._seen(config.with_one_less(kind, at), state, at).without(index)
 
-    def _seen(self, each: _Configuration, left: State, at: int) -> _Configuration:
-        """The configuration when the object was in that state just before the event, which those open then may know."""
+    def _seen(self, config: _Configuration, state: State, at: int) -> _Configuration:
+        """Let the idle operations called before event `at` observe a state that was inserted just before that event."""
         idle = {
-            one: what._replace(answers=what.answers | self.unchanged(left, self.open[one]))
-            if self.open[one].call < at
-            else what
-            for one, what in each.idle.items()
+            index: entry._replace(answers=entry.answers | self.unchanged(state, self.open[index]))
+            if self.open[index].call < at
+            else entry
+            for index, entry in config.idle.items()
         }
-        return each._replace(idle=idle)
+        return config._replace(idle=idle)
 
     def unchanged(self, state: State, operation: Operation) -> Answers:
-        """What the operation may answer in the state if it leaves it as it is."""
+        """Return the responses that the operation can have without changing the state."""
         same = canonical(state)
         steps = self.model.step(state, operation)
-        return frozenset(hashable(answer) for answer, following in steps if canonical(following) == same)
+        return frozenset(hashable(output) for output, following in steps if canonical(following) == same)
 
     def _agrees(self, output: Value, answers: Answers) -> bool:
-        return any(answer is ANY or self.model.agrees(output, answer) for answer in answers)
+        return any(expected is ANY or self.model.agrees(output, expected) for expected in answers)
 
 
 class _Frontier:
-    """Configurations without those that another one dominates: that may answer no more, and lost no fewer."""
+    """A set of configurations in which none dominates another."""
 
     def __init__(self, credit: _Credit) -> None:
         self._credit = credit
@@ -364,14 +370,14 @@ class _Frontier:
         return self._size
 
     def add(self, each: _Configuration) -> bool:
-        """Take a configuration, unless another dominates it. Whether it was taken."""
+        """Add a configuration and return True, unless it is dominated. Remove any that it dominates."""
         others = self._by_key.setdefault(each.key(), [])
         self._credit.spend(1 + len(others))
         if any(other.dominates(each) for other in others):
             return False
-        kept = [other for other in others if not each.dominates(other)]
-        self._size += 1 + len(kept) - len(others)
-        others[:] = (*kept, each)
+        survivors = [other for other in others if not each.dominates(other)]
+        self._size += 1 + len(survivors) - len(others)
+        others[:] = (*survivors, each)
         return True
 
     def all(self) -> list[_Configuration]:

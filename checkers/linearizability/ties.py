@@ -1,8 +1,8 @@
-"""Histories ordered by a clock so coarse that clients return and call again within one time stamp.
+"""Handles timestamps so coarse that a client can return and call again at the same time.
 
-Either of two such clients may have been first, but the operations of each client are ordered. No single order of events
-expresses this, so this module searches for an order in which the history is linearizable. It wraps the model, so that a
-client's next operation is possible only after its previous one.
+A *tie* is a group of events with equal timestamps. Within a tie, different clients may have acted in any order, but
+each client's own operations are ordered. No single event order expresses this, so this module searches for one in which
+the history is linearizable. It wraps the model, so that a client's next operation is legal only after its previous one.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -23,11 +23,11 @@ from .engines.choose import decide
 from .prepare import relevant
 
 Event: TypeAlias = tuple[int, int, bool, int]
-"""Position, time, whether it is a return, and the place of the operation among those of its object."""
+"""(position, timestamp, is a return, index of the operation within its object)."""
 
 
 def settled(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
-    """The history with events of one time in the order that explains it best, and the objects that stay undecided."""
+    """Reorder ties to make the history linearizable if possible. Also return the keys that remain undecided."""
     objects: dict[Value, list[Operation]] = {}
     for operation in history.operations:
         objects.setdefault(model.partition(operation), []).append(operation)
@@ -36,26 +36,31 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     for key, operations in objects.items():
         ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
         if ties:
-            found = _explained(model, operations, ties, budget)
-            if found is None:
+            reordered = _explained(model, operations, ties, budget)
+            if reordered is None:
                 undecided.append(key)
             else:
-                moved.update((each.index, each) for each in found)
+                moved.update((each.index, each) for each in reordered)
     operations = [moved.get(each.index, each) for each in history.operations]
     return history.with_operations(operations), undecided
 
 
 def loosened(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Operation], Mapping[int, int]]:
-    """The operations of an object, overlapping at each tie. And by index, the same client's operation before each."""
+    """Make one object's operations overlap at each tie.
+
+    Also return a mapping from an operation's index to that of its client's previous operation in the same tie.
+    """
     ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
     loose = _placed(operations, [(tie, sorted(tie, key=lambda event: event[2])) for tie in ties])
-    kept = {each.index for each in relevant(model, operations)}
-    of_kept = ([event for event in tie if operations[event[3]].index in kept] for tie in ties)
-    return loose, {operations[b].index: operations[a].index for tie in of_kept for a, b in _again(operations, tie)}
+    indexes = {each.index for each in relevant(model, operations)}
+    relevant_ties = ([event for event in tie if operations[event[3]].index in indexes] for tie in ties)
+    return loose, {
+        operations[b].index: operations[a].index for tie in relevant_ties for a, b in _again(operations, tie)
+    }
 
 
 def remembering(model: Model, before: Mapping[int, int]) -> Model:
-    """The model where each operation in `before` is possible only after the one that it names."""
+    """Wrap the model so that operation i is legal only after operation `before[i]`."""
     awaited = frozenset(before.values())
 
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
@@ -82,10 +87,10 @@ def remembering(model: Model, before: Mapping[int, int]) -> Model:
 def _explained(
     model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], budget: Budget
 ) -> Sequence[Operation] | None:
-    """The operations in an order that is linearizable if any is; None if that cannot be found out."""
+    """Return the operations with their ties in a linearizable order if one exists. Return None if undecided."""
 
-    def judged(by: Model, those: Sequence[Operation]) -> tuple[Validity, Sequence[int]]:
-        result = decide(by, relevant(by, those), budget)
+    def judged(variant: Model, candidates: Sequence[Operation]) -> tuple[Validity, Sequence[int]]:
+        result = decide(variant, relevant(variant, candidates), budget)
         return result.validity, result.order
 
     if judged(model, operations)[0] is Validity.VALID:
@@ -96,50 +101,49 @@ def _explained(
     validity, order = judged(remembering(model, before), loose)
     if validity is not Validity.VALID:
         return None if validity is Validity.UNKNOWN else operations
-    place = {index: number for number, index in enumerate(order)}
-    return _placed(operations, [(tie, _in_turn(operations, tie, place)) for tie in ties])
+    ranks = {index: number for number, index in enumerate(order)}
+    return _placed(operations, [(tie, _in_turn(operations, tie, ranks)) for tie in ties])
 
 
 def _ties(operations: Sequence[Operation]) -> Iterator[list[Event]]:
-    """The events of each time, in their order."""
-    events = [(each.call, each.invoked, False, place) for place, each in enumerate(operations)]
+    """Yield the events in order, grouped by timestamp."""
+    events = [(each.call, each.invoked, False, i) for i, each in enumerate(operations)]
     events += [
-        (each.return_, each.completed or 0, True, place)
-        for place, each in enumerate(operations)
-        if each.return_ is not None
+        (each.return_, each.completed or 0, True, i) for i, each in enumerate(operations) if each.return_ is not None
     ]
     for _, tied in groupby(sorted(events), key=lambda event: event[1]):
         yield list(tied)
 
 
 def _orders_clients(operations: Sequence[Operation], tie: Iterable[Event]) -> bool:
-    """Whether the events of one time put one client before another. Both may have called again on other objects."""
+    """Return whether the tie puts one client's return before another's call. Their other calls may use other keys."""
     returned: set[int] = set()
-    for _, _, is_return, place in tie:
+    for _, _, is_return, i in tie:
         if is_return:
-            returned.add(operations[place].process)
-        elif returned - {operations[place].process}:
+            returned.add(operations[i].process)
+        elif returned - {operations[i].process}:
             return True
     return False
 
 
 def _again(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[int, int]]:
-    """The places of what somebody returned from, and then called, at that time."""
+    """Return the pairs (i, j) of list indices where a client returned from i and called j within the tie."""
     returned: dict[int, int] = {}
-    found: list[tuple[int, int]] = []
-    for _, _, is_return, place in tie:
-        process = operations[place].process
+    pairs: list[tuple[int, int]] = []
+    for _, _, is_return, i in tie:
+        process = operations[i].process
         if is_return:
-            returned[process] = place
+            returned[process] = i
         elif process in returned:
-            found.append((returned.pop(process), place))
-    return found
+            pairs.append((returned.pop(process), i))
+    return pairs
 
 
-def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], place: Mapping[int, int]) -> list[Event]:
-    """The events in an order that a linearization fits, in which operations have these places.
+def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mapping[int, int]) -> list[Event]:
+    """Order a tie's events to fit a linearization. `ranks` maps each operation's index to its rank in it.
 
-    Who calls again returned as soon as what it did before had its place; all others call first and return last.
+    A client that calls again does so as soon as its previous operations are linearized. All other calls come first, and
+    all other returns last.
     """
     last = {operations[event[3]].process: event for event in tie if not event[2]}
     reached: dict[int, float] = {}
@@ -150,7 +154,7 @@ def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], place: Mappi
         if event[2] and event > last.get(process, event[:1]):
             return inf
         if event[2]:
-            reached[process] = max(reached.get(process, -1), place.get(operation.index, -1))
+            reached[process] = max(reached.get(process, -1), ranks.get(operation.index, -1))
         return reached.get(process, -1)
 
     return sorted(tie, key=turn)
@@ -159,10 +163,10 @@ def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], place: Mappi
 def _placed(
     operations: Sequence[Operation], ties: Iterable[tuple[Sequence[Event], Sequence[Event]]]
 ) -> Sequence[Operation]:
-    """The operations with the events of each tie in another order, on the same positions."""
-    found = list(operations)
+    """Return the operations with each tie's positions reassigned. `ties` has (original order, new order) pairs."""
+    reordered = list(operations)
     for tie, order in ties:
-        for (position, *_), (_, _, is_return, place) in zip(tie, order, strict=True):
+        for (position, *_), (_, _, is_return, i) in zip(tie, order, strict=True):
             change = {"return_": position} if is_return else {"call": position}
-            found[place] = with_fields(found[place], **change)
-    return found
+            reordered[i] = with_fields(reordered[i], **change)
+    return reordered

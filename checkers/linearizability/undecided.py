@@ -15,7 +15,7 @@ _FAST_IF_UNIQUE = ("string", "set", "queue", "bag", "stack", "priority-queue")
 
 
 def advice_for(model: Model, operations: Sequence[Operation], limit: StopReason) -> str:
-    """The remedies that apply, after the check has reached this limit."""
+    """Suggest how to get a verdict after the check reached this limit."""
     resource = "memory" if limit is StopReason.MEMORY else "time"
     raise_limit = "increase --max-states" if limit is StopReason.CONFIGURATIONS else f"give the check more {resource}"
     return ", or ".join((raise_limit, *_remedies(model, relevant(model, operations))))
@@ -36,7 +36,7 @@ def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
 
 
 def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:
-    """Whether a value is written twice, and the model has a fast engine for unique values."""
+    """Return whether a value is written twice, and the model has a fast engine for unique values."""
     written = []
     if model.access is not None:
         written = [value for each in operations if (value := model.access(each).writes) is not ANY]

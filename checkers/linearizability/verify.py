@@ -9,10 +9,10 @@ from ..models.values import canonical
 
 
 def is_linearization(model: Model, operations: Sequence[Operation], order: Sequence[int]) -> bool:
-    """Whether `order`, of operation indexes, is a linearization of the operations of one object.
+    """Return whether `order`, a sequence of operation indexes, is a linearization of one object's operations.
 
-    That is: it holds every completed operation once and others at most once, none of them a failure; no operation comes
-    after one that was called when it had returned; and the model allows what each answered.
+    It must contain each successful operation once, each pending one at most once, and no failed one. It must respect
+    real-time order, and the model must allow every response.
     """
     by_index = {operation.index: operation for operation in operations}
     required = {operation.index for operation in operations if operation.outcome == "ok"}

@@ -1,6 +1,6 @@
-"""Splits a history in columns into its registers, without making `Operation` objects.
+"""Splits a columnar history into registers, without creating `Operation` objects.
 
-For a long history those would take longer than the check, and a valid verdict does not need them.
+For a long history, creating them would take longer than the check, and a valid verdict does not need them.
 """
 
 import itertools
@@ -29,7 +29,7 @@ _NONE: Final = 255
 
 
 class Register(Struct, frozen=True):
-    """The operations on one key that matter, out of `operations` that there are on it; `rows` are theirs."""
+    """One key's relevant operations, as history `rows` and as `columns`. `operations` counts irrelevant ones too."""
 
     key: Value
     operations: int
@@ -38,9 +38,9 @@ class Register(Struct, frozen=True):
 
 
 class Registers(Struct, frozen=True):
-    """The registers of all keys, one after another in the same columns, as native code makes and decides them.
+    """The registers of all keys, concatenated in shared columns for native code.
 
-    `operations`, `ends` (of rows) and `values` have a number for each key.
+    For each key, `operations` has its operation count, `ends` the end of its rows, and `values` its number of values.
     """
 
     keys: Sequence[Value]
@@ -57,23 +57,22 @@ class Registers(Struct, frozen=True):
         return map(self.__getitem__, range(len(self)))
 
     def __getitem__(self, place: int) -> Register:
-        own, of = slice(self.ends[place - 1] if place else 0, self.ends[place]), self.columns
-        times = Times(of.times.call[own], of.times.return_[own])
-        columns = RegisterColumns(times, of.kind[own], of.a[own], of.b[own], self.values[place], 0)
-        return Register(self.keys[place], self.operations[place], self.rows[own], columns)
+        span, shared = slice(self.ends[place - 1] if place else 0, self.ends[place]), self.columns
+        times = Times(shared.times.call[span], shared.times.return_[span])
+        columns = RegisterColumns(times, shared.kind[span], shared.a[span], shared.b[span], self.values[place], 0)
+        return Register(self.keys[place], self.operations[place], self.rows[span], columns)
 
 
 def is_register(model: Model) -> bool:
-    """Whether the model is a register with one value for each key, under whatever name."""
+    """Return whether the model behaves as one register per key, regardless of its name."""
     plain = register()
     return (model.access, model.is_read, model.partition) == (plain.access, plain.is_read, plain.partition)
 
 
 def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Registers | Sequence[Register]:
-    """The registers in the history, by the order of first use of their keys; the columns as of `register_columns`.
+    """Return the history's registers in order of first use, encoded as by `register_columns`.
 
-    None if the model is no register, an operation is not as it must be, or there is no operation. Raises
-    LimitReachedError.
+    The result is empty if the model is not a register, or if an operation is malformed. May raise LimitReachedError.
     """
     if not is_register(model) or not history.functions <= model.functions:
         return ()
@@ -82,47 +81,49 @@ def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Reg
 
 
 class Numbers:
-    """What is known of the numbers in the columns: see registers.hpp."""
+    """Lookup tables indexed by the history's value numbers. registers.hpp describes them."""
 
     def __init__(self, history: Columns, initial: Hashable) -> None:
-        values, many = history.values, len(history.values)
+        values, size = history.values, len(history.values)
         types = [*map(type, values)]
-        kind, truth = bytearray([_NONE]) * many, bytearray([2]) * many
-        for place in distinct(history.f):
-            kind[place] = _KINDS.get(str(values[place]), _NONE)
+        kind, truth = bytearray([_NONE]) * size, bytearray([2]) * size
+        for index in distinct(history.f):
+            kind[index] = _KINDS.get(str(values[index]), _NONE)
         present = {*types}
         if bool in present:
-            for place in _places(types, bool):
-                truth[place] = bool(values[place])
+            for index in _places(types, bool):
+                truth[index] = bool(values[index])
         self.kind, self.truth = bytes(kind), bytes(truth)
-        self.first, self.second = array("i", [NOWHERE]) * many, array("i", [NOWHERE]) * many
-        if present <= SIMPLE and initial is None and len({*values}) == many:  # each has one number, and None the first
-            self.same, self.count = grouped(array("i", [0]) * many, 1)[0], many  # 0, 1, 2, … without an object for each
+        self.first, self.second = array("i", [NOWHERE]) * size, array("i", [NOWHERE]) * size
+        # Fast path: all values are distinct, and None has number 0.
+        if present <= SIMPLE and initial is None and len({*values}) == size:
+            # 0, 1, 2, … without creating int objects
+            self.same, self.count = grouped(array("i", [0]) * size, 1)[0], size
             return
         listed: Sequence[Any] = values
-        places = [place for place in _places(types, tuple) if len(listed[place]) == 2]
-        forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, places))])
+        pair_indices = [index for index in _places(types, tuple) if len(listed[index]) == 2]
+        forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, pair_indices))])
         numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
-        self.same, self.count = numbers[1 : many + 1], len(numbers)
-        for place, first, second in zip(places, numbers[many + 1 :: 2], numbers[many + 2 :: 2], strict=True):
-            self.first[place], self.second[place] = first, second
+        self.same, self.count = numbers[1 : size + 1], len(numbers)
+        for index, first, second in zip(pair_indices, numbers[size + 1 :: 2], numbers[size + 2 :: 2], strict=True):
+            self.first[index], self.second[index] = first, second
 
 
-def _places(types: Sequence[type], wanted: type) -> list[int]:
-    return [place for place, each in enumerate(types) if each is wanted]
+def _places(types: Sequence[type], value_type: type) -> list[int]:
+    return [index for index, each in enumerate(types) if each is value_type]
 
 
 def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tuple[()]:
-    found = kernel.registers(
+    arrays = kernel.registers(
         (history.f, history.key, history.input, history.output, history.call, history.return_, history.outcome),
         (values.kind, values.same, values.first, values.second, values.truth, values.count),
         limits,
     )
-    return () if found is None else as_registers(history, found)
+    return () if arrays is None else as_registers(history, arrays)
 
 
 def as_registers(history: Columns, found: "Sequence[array[int]]") -> Registers:
-    """The columns that `kernel.registers` has made of the history."""
+    """Wrap the arrays that `kernel.registers` returned for this history."""
     ends, counts, examples, sizes, rows, kind, a, b, call, return_ = found
     keys = [history.values[history.key[example]] for example in examples]
     return Registers(keys, sizes, ends, counts, rows, RegisterColumns(Times(call, return_), kind, a, b, 0, 0))
@@ -144,42 +145,42 @@ def _python(history: Columns, values: Numbers, limits: Limits) -> Sequence[Regis
 
 
 _Access = tuple[int, int, int, int]
-"""Row, kind, and the numbers of the values found and left."""
+"""(row, kind, number of the value read, number of the value written)."""
 
 
 def _accesses(history: Columns, values: Numbers, rows: Sequence[int], meter: Meter) -> Iterator[_Access | None]:
-    """What the operations that matter do; None for one that is not as it must be."""
+    """Yield the access of each relevant operation, and None for a malformed one."""
     for row in rows:
         meter.tick()
-        does, outcome = values.kind[history.f[row]], history.outcome[row]
-        given, answer = history.input[row], history.output[row]
-        if does == CAS and (values.first[given] == NOWHERE or (outcome == OK and values.truth[answer] > 1)):
+        kind, outcome = values.kind[history.f[row]], history.outcome[row]
+        input_, output = history.input[row], history.output[row]
+        if kind == CAS and (values.first[input_] == NOWHERE or (outcome == OK and values.truth[output] > 1)):
             yield None
-        elif outcome == FAIL or (does == READ and outcome != OK):
+        elif outcome == FAIL or (kind == READ and outcome != OK):
             continue
-        elif does == READ:
-            yield row, READ, values.same[answer], NOWHERE
-        elif does == WRITE:
-            yield row, WRITE, NOWHERE, values.same[given]
-        elif outcome == OK and not values.truth[answer]:
-            yield row, DIFFERS, values.first[given], NOWHERE
+        elif kind == READ:
+            yield row, READ, values.same[output], NOWHERE
+        elif kind == WRITE:
+            yield row, WRITE, NOWHERE, values.same[input_]
+        elif outcome == OK and not values.truth[output]:
+            yield row, DIFFERS, values.first[input_], NOWHERE
         else:
-            yield row, CAS, values.first[given], values.second[given]
+            yield row, CAS, values.first[input_], values.second[input_]
 
 
 def _register(history: Columns, rows: Sequence[int], accesses: Sequence[_Access]) -> Register:
-    """The register, with its values numbered from the initial one on in the order in which they appear."""
+    """Build a register, renumbering its values in order of appearance. The initial value is 0."""
     numbers = {NOWHERE: NOWHERE, 0: 0}
-    for _, _, found, left in accesses:
-        for value in (found, left):
+    for _, _, read, written in accesses:
+        for value in (read, written):
             numbers.setdefault(value, len(numbers) - 1)
     own = array("i", [row for row, _, _, _ in accesses])
     times = Times(array("i", map(history.call.__getitem__, own)), array("i", map(history.return_.__getitem__, own)))
     columns = RegisterColumns(
         times,
-        array("B", [does for _, does, _, _ in accesses]),
-        array("i", [numbers[found] for _, _, found, _ in accesses]),
-        array("i", [numbers[left] for _, _, _, left in accesses]),
+        array("B", [kind for _, kind, _, _ in accesses]),
+        array("i", [numbers[read] for _, _, read, _ in accesses]),
+        array("i", [numbers[written] for _, _, _, written in accesses]),
         len(numbers) - 1,
         0,
     )

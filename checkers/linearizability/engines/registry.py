@@ -10,13 +10,13 @@ class Engine(Struct, frozen=True):
 
     name: str
     decides: str
-    """The kind of step that it is for (see `models/step_kinds.py`); "" for any model."""
+    """The kind of model that it supports (see `models/step_kinds.py`), or "" for any model."""
     home: str
-    """Its function, a `Decider`. The module is loaded when the engine is first tried."""
+    """Its `Decider`, as "module:attribute". The module is imported on first use."""
     why: str = ""
-    """Why an object comes to this engine, if that is more than that the engine applies."""
+    """The reason reported for choosing this engine. By default, the report only says that it applies."""
     share: float = 1.0
-    """Its share of the time that is left. If that is less than all and does not suffice, the next engine is tried."""
+    """The fraction of the remaining time that it may use. Below 1, an unknown result falls through to the next one."""
 
 
 ENGINES: Final = (

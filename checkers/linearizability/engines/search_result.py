@@ -1,4 +1,4 @@
-"""Options and answer of a search for a linearization, the same for native code and its twin in Python."""
+"""The options and results of a linearizability search, shared by the native and Python implementations."""
 
 from collections.abc import Sequence
 from enum import IntEnum, IntFlag
@@ -9,11 +9,11 @@ from msgspec import Struct
 from .meter import StopReason
 
 PATIENCE: Final = 1_000
-"""How many configurations to hold without getting any further before the first look at a segment."""
+"""Number of configurations without progress before the depth-first search first checks a segment."""
 
 
 class PruningRule(IntFlag):
-    """Rules that prune the search, explained in python/configurations.py. None changes an answer, as tests verify."""
+    """Pruning rules, explained in python/configurations.py. Tests verify that none changes a verdict."""
 
     GREEDY = 1
     SYMMETRY = 2
@@ -26,9 +26,9 @@ ALL_RULES = PruningRule.GREEDY | PruningRule.SYMMETRY | PruningRule.DEAD | Pruni
 
 
 class SearchMethod(IntEnum):
-    """How to search: all ways in turns, or one of them alone. An answer says which one gave it.
+    """A search strategy. ALL alternates between the others.
 
-    REPAIR is for registers, and finds only linearizations.
+    REPAIR applies only to registers, and cannot prove a history invalid.
     """
 
     ALL = 0
@@ -39,13 +39,18 @@ class SearchMethod(IntEnum):
 
 
 class SearchResult(Struct, frozen=True):
-    """What a search found out. Operations are given by their numbers in the columns.
+    """The result of a search. Operations are identified by their numbers in the columns.
 
-    `valid` is None where a limit, the `reason`, was reached; else `way` is the one that decided. `order` is a
-    linearization, if there is one. `operation` is how far the search got: the one at whose return there was no way to
-    go on. Without LIVE that is the end of the shortest prefix that is not linearizable; breadth first, `states` are
-    those possible just before. By a segment, there is no order from the call or return of `since` on, whatever was
-    before. If there is no linearization, `order` is empty, or a partial one that ends at the return of `operation`.
+    Attributes:
+        valid: Whether the history is linearizable, or None if a limit was reached.
+        way: The strategy that decided.
+        reason: The limit that was reached.
+        order: A linearization if valid. Otherwise empty, or a partial one up to the return of `operation`.
+        operation: The operation at whose return the search got stuck. For an invalid history without the LIVE rule,
+            this ends the shortest non-linearizable prefix.
+        since: For SEGMENT, the operation whose call or return begins a segment that fails from any state.
+        states: For BREADTH, the possible states just before `operation` returns.
+        configurations: The number of configurations visited.
     """
 
     valid: bool | None

@@ -1,7 +1,7 @@
-"""Takes the objects of a store for registers that hold tags, in the columns of a history. Native code only.
+"""Checks a columnar object-store history by treating each object as a register of tags. Native code only.
 
-A tag that was not recorded is guessed: it is the first that is shown with the same content, or else a new one. An
-order that fits these tags is a linearization. If there is none, other tags may still fit, so only `valid` counts.
+An unrecorded tag is guessed: it is the key's first recorded tag with the same content, or else a new one. An order that
+fits these tags is a linearization. If there is none, different tags may still fit, so only a valid result counts.
 """
 
 from array import array
@@ -24,25 +24,26 @@ _MISSING = 0
 
 
 def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | None:
-    """The registers, and the places of those in which a tag has two contents. None if the history has other forms.
+    """Return the registers, and the indices of the keys on which one tag has two contents.
 
-    Raises LimitReachedError.
+    Return None if the history has unsupported operation shapes. May raise LimitReachedError.
     """
     numbers, size = Numbers(history, None), len(history)
     rows = _Rows(history, numbers)
     if not rows.are_regular:
         return None
-    shown, hidden = rows.split(rows.with_content)
-    key, content = take_rows(rows.key, shown + hidden), take_rows(rows.content, shown + hidden)
-    new_tags = array("i", range(numbers.count, numbers.count + len(hidden)))
+    tagged, untagged = rows.split(rows.with_content)
+    key, content = take_rows(rows.key, tagged + untagged), take_rows(rows.content, tagged + untagged)
+    new_tags = array("i", range(numbers.count, numbers.count + len(untagged)))
     kind, first = kinds(key, content)
-    guesses = take_rows(take_rows(rows.tag, shown) + new_tags, take_rows(first, kind[len(shown) :]))
-    tag = _with(rows.tag, hidden, guesses)
+    guesses = take_rows(take_rows(rows.tag, tagged) + new_tags, take_rows(first, kind[len(tagged) :]))
+    tag = _with(rows.tag, untagged, guesses)
 
-    # Each row has a number of its own for its name, input and output; the numbers of keys follow.
+    # Each row uses its row index as the value number of its name, input and output. The keys are numbered after the
+    # rows.
     own, keys = _every(size), take_rows(_every(size + numbers.count)[size:], rows.key)
     filler = array("i", [NOWHERE]) * numbers.count
-    found = kernel.registers(
+    arrays = kernel.registers(
         (own, keys, own, own, history.call, history.return_, history.outcome),
         (
             rows.kind.tobytes() + bytes(numbers.count),
@@ -50,53 +51,53 @@ def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | No
             rows.expected + filler,
             tag + filler,
             rows.is_done.tobytes() + bytes(numbers.count),
-            numbers.count + len(hidden),
+            numbers.count + len(untagged),
         ),
         limits,
     )
-    if found is None:
+    if arrays is None:
         return None
-    registers = as_registers(history, found)
-    doubted = {history.values[history.key[row]] for row in rows.with_second_content(shown)}
-    return registers, {place for place, each in enumerate(registers.keys) if each in doubted}
+    registers = as_registers(history, arrays)
+    ambiguous_keys = {history.values[history.key[row]] for row in rows.with_second_content(tagged)}
+    return registers, {i for i, each in enumerate(registers.keys) if each in ambiguous_keys}
 
 
 class _Rows:
-    """Columns with the parts of each operation, as the numbers that equal values share."""
+    """The key, content, tag and expected tag of each operation, as columns of canonical value numbers."""
 
     def __init__(self, history: Columns, numbers: Numbers) -> None:
         self._history, size = history, len(history)
         nothing, truth = array("i", [_MISSING]) * size, take_rows(array("B", numbers.truth), history.output)
-        does = array("B", bytes(len(history.values)))
+        kind_by_name = array("B", bytes(len(history.values)))
         for number in distinct(history.f):
-            does[number] = _KINDS[str(history.values[number])]
-        self.kind, self.key = take_rows(does, history.f), take_rows(numbers.same, history.key)
+            kind_by_name[number] = _KINDS[str(history.values[number])]
+        self.kind, self.key = take_rows(kind_by_name, history.f), take_rows(numbers.same, history.key)
         self.is_done = take_rows(array("B", [0, 1, 1]), array("i", truth))
-        answer = take_rows(numbers.same, history.output)
+        outputs = take_rows(numbers.same, history.output)
 
         def part(of_values: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
             return take_rows(of_values, take_rows(column, rows))
 
         gets = among(self._named("get"), history.outcome, {OK})
-        found = _filled(gets, answer)
+        hits = _filled(gets, outputs)
         whole, replacing, deleting = self._named("put", "create"), self._named("put-if"), self._named("delete-if")
         puts = self._named("put") + among(self._named("create", "put-if"), truth, {1, 2})
         puts = among(puts, history.outcome, history.outcomes - {FAIL})
         tagged = among(among(puts, history.outcome, {OK}), truth, {2})
-        contents = part(numbers.first, history.output, found)
+        contents = part(numbers.first, history.output, hits)
         conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
-        tags = part(numbers.second, history.output, found)
+        tags = part(numbers.second, history.output, hits)
         if NOWHERE in contents:  # contents without their tags
-            plain = take_rows(answer, found)
+            plain = take_rows(outputs, hits)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
         has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
         self.are_regular = has_tags and not among(rows_with(contents, {_MISSING}), tags, {_MISSING})
         written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
-        self.content = _with(nothing, found + whole + replacing, contents + written)
-        self.tag = _with(nothing, found + tagged, tags + take_rows(answer, tagged))
+        self.content = _with(nothing, hits + whole + replacing, contents + written)
+        self.tag = _with(nothing, hits + tagged, tags + take_rows(outputs, tagged))
         self.expected = _with(nothing, replacing + deleting, conditions)
-        self.with_content = puts + _filled(found, self.content) if self.are_regular else puts
+        self.with_content = puts + _filled(hits, self.content) if self.are_regular else puts
 
     def _named(self, *names: str) -> "array[int]":
         history = self._history
@@ -108,31 +109,31 @@ class _Rows:
         return EXISTS in map(itemgetter(0), pairs) or EXISTS in tags
 
     def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
-        """Those of the rows that have a tag, and the others."""
+        """Split the rows into tagged and untagged ones."""
         return _filled(rows, self.tag), among(rows, self.tag, {_MISSING})
 
     def with_second_content(self, rows: "array[int]") -> "array[int]":
-        """Those of the rows whose tag has another content in an earlier one."""
+        """Return the rows that introduce a different content for an earlier row's tag."""
         key, tag, content = (take_rows(each, rows) for each in (self.key, self.tag, self.content))
         tags, pairs = kinds(key, tag)[1], kinds(key, tag, content)[1]
         return take_rows(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
 
 
 def _every(size: int) -> "array[int]":
-    """0, 1, 2, … without an object for each."""
+    """Return the array 0, 1, 2, … without creating int objects."""
     return grouped(array("i", [0]) * size, 1)[0]
 
 
 def _filled(rows: "array[int]", column: "array[int]") -> "array[int]":
-    """Those of the rows in which the column does not hold null."""
+    """Return the rows in which the column is not null."""
     is_filled = array("B", [1]) * len(rows)
-    for place in rows_with(take_rows(column, rows), {_MISSING}):
-        is_filled[place] = 0
+    for i in rows_with(take_rows(column, rows), {_MISSING}):
+        is_filled[i] = 0
     return take_rows(rows, rows_with(is_filled, {1}))
 
 
 def _with(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":
-    """The column with other cells in these rows."""
+    """Return a copy of the column with `cells` written to `rows`."""
     changed = column[:]
     for row, cell in zip(rows, cells, strict=True):
         changed[row] = cell

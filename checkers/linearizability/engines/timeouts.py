@@ -71,7 +71,7 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
 
 
 def refuted_at(columns: RegisterColumns, limits: Limits) -> int | None:
-    """An operation by whose return the history is not linearizable, usually the first. None if counting finds none."""
+    """Return an operation by whose return the history is invalid, usually the first. None if counting finds none."""
     counters = counters_of(columns)
     return None if counters is None else bounded_search(columns, counters, 1, limits, is_relaxed=True).operation
 

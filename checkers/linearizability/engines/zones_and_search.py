@@ -1,4 +1,4 @@
-"""The engines `zones` and `search`, which work on columns, in native code where that is built."""
+"""The `zones` and `search` engines, which adapt the kernel's columnar algorithms to the engine interface."""
 
 from collections.abc import Sequence
 
@@ -19,18 +19,18 @@ def zones(problem: Problem, limits: Limits) -> EngineResult:
     """Decide a register whose values are written once, in linear time."""
     if problem.register is None:
         raise InapplicableError("it has operations other than read, write and compare-and-set")
-    answer = kernel.zones(problem.register, limits)
-    if answer is None:
+    result = kernel.zones(problem.register, limits)
+    if result is None:
         why = "a value is written twice, or a compare-and-set without effect does not fit the order found"
         raise InapplicableError(why)
-    return _result_of(answer, problem.operations, limits)
+    return _result_of(result, problem.operations, limits)
 
 
 def search(problem: Problem, limits: Limits) -> EngineResult:
-    """Decide a register by a search, and any other model by a search in a table of its steps."""
+    """Run the WGL search on a register, or on any other model's programs or transition table."""
     if problem.register is not None:
-        answer, numbers = _search_register(problem.register, limits)
-        return _result_of(answer, [problem.operations[number] for number in numbers], limits)
+        result, numbers = _search_register(problem.register, limits)
+        return _result_of(result, [problem.operations[number] for number in numbers], limits)
     try:
         return _result_of(search_table(problem.model, problem.simplified, limits), problem.simplified, limits)
     except TooManyStatesError:
@@ -38,20 +38,20 @@ def search(problem: Problem, limits: Limits) -> EngineResult:
 
 
 def decide_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchResult, str, Sequence[int]]:
-    """Decide a register that is given as columns: in linear time where that is possible, else by a search.
+    """Check a columnar register with zones if they apply, and with a search otherwise.
 
-    Gives the answer, the name of the engine, and for each operation in the answer its number in these columns: the
-    search works on a smaller history.
+    Return the result, the engine's name, and a mapping from the result's operation numbers to rows of `columns`. The
+    mapping is needed because the search runs on a simplified history.
     """
-    answer = kernel.zones(columns, limits)
-    if answer is not None:
-        return answer, "zones", range(len(columns.kind))
-    answer, numbers = _search_register(columns, limits)
-    return answer, "search", numbers
+    result = kernel.zones(columns, limits)
+    if result is not None:
+        return result, "zones", range(len(columns.kind))
+    result, numbers = _search_register(columns, limits)
+    return result, "search", numbers
 
 
 def search_table(model: Model, operations: Sequence[Operation], limits: Limits) -> SearchResult:
-    """Decide an object of any model by a search. Raises TooManyStatesError if the model has too many for a table."""
+    """Search an object of any model. Raise TooManyStatesError if its states do not fit a table."""
     try:
         columns = kernel.columns_of(model, operations, limits)
         if isinstance(columns, TableColumns) and limits.bytes is not None:
@@ -73,16 +73,16 @@ def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRe
     return timeouts.search(smaller, limits), numbers
 
 
-def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) -> EngineResult:
-    """Translate an answer about columns to one about the operations in their rows."""
-    work, native = answer.configurations, kernel.NATIVE
-    reached = None if answer.valid or answer.operation is None else rows[answer.operation].index
-    if answer.valid is None:
-        reason = limit_reached(answer.reason, limits.configurations)
+def _result_of(result: SearchResult, rows: Sequence[Operation], limits: Limits) -> EngineResult:
+    """Convert a search result to an engine result, mapping row numbers to operation indexes."""
+    work, native = result.configurations, kernel.NATIVE
+    reached = None if result.valid or result.operation is None else rows[result.operation].index
+    if result.valid is None:
+        reason = limit_reached(result.reason, limits.configurations)
         return EngineResult(
-            Validity.UNKNOWN, reason=reason, limit=answer.reason, work=work, native=native, reached=reached
+            Validity.UNKNOWN, reason=reason, limit=result.reason, work=work, native=native, reached=reached
         )
-    order = tuple(rows[number].index for number in answer.order)
-    if not answer.valid:
+    order = tuple(rows[number].index for number in result.order)
+    if not result.valid:
         return EngineResult(Validity.INVALID, work=work, native=native, reached=reached, partial=order)
     return EngineResult(Validity.VALID, order, work=work, native=native)

@@ -1,1 +1,1 @@
-"""How far the operations of an object can be ordered, for reports. Start at find.py. No verdict depends on it."""
+"""Finds the longest partial linearization of an object, for reports. Start at find.py. No verdict depends on it."""

@@ -1,4 +1,4 @@
-"""Tries the orders of a few operations, to learn in which states an impossible answer could have been given."""
+"""Explores the orders of the last operations before a violation, to list the states that the culprit could see."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -22,9 +22,9 @@ STEPS: Final = 10_000
 
 @dataclass(frozen=True)
 class Refusal:
-    """A state that the operation could have met, which the operation `left_by` has made, if that is known.
+    """A candidate state for the stuck operation. `left_by` is the operation that produced it, if known.
 
-    Either the model refuses the answer there. Or it allows it, and then the order ends at the operation `displaces`.
+    Either the model rejects the response in this state, or it accepts it but `displaces` can then not be linearized.
     """
 
     state: State
@@ -34,10 +34,14 @@ class Refusal:
 
 @dataclass(frozen=True)
 class DeadEnd:
-    """The `operation` whose answer makes the history impossible. `is_complete`: no state is missing in `refusals`.
+    """The point at which a partial linearization cannot be extended.
 
-    `unplaced` is the first operation to return that the order lacks, usually the same one. But if a read has seen the
-    value of a compare-and-set that later answers "no", the order ends at the read already.
+    Attributes:
+        operation: The operation whose response makes the history non-linearizable.
+        unplaced: The earliest-returning operation that the order lacks. This is usually `operation`. But if a read saw
+            the value of a compare-and-set that later returns False, it is that read.
+        refusals: The candidate states for `operation`.
+        is_complete: Whether `refusals` lists all of them.
     """
 
     operation: Operation
@@ -51,7 +55,7 @@ def return_of(operation: Operation) -> float:
 
 
 class _Meeting(NamedTuple):
-    """The state in which the stuck operation was placed, also in its canonical `form`."""
+    """The state in which a path linearized the stuck operation. `form` is its canonical form."""
 
     form: Hashable
     state: State
@@ -60,7 +64,7 @@ class _Meeting(NamedTuple):
 
 
 class _Path(NamedTuple):
-    """An order of some operations. `done` has a bit for each of them."""
+    """A partial linearization. `done` is the bit mask of its operations."""
 
     operations: tuple[Operation, ...]
     done: int
@@ -70,13 +74,13 @@ class _Path(NamedTuple):
 
 
 class Search:
-    """The orders of operations from some `states` until `stuck` returns, beginning with those near a `known` order.
+    """Explores orders from the initial `states` up to the return of `stuck`, starting near a `known` order.
 
-    `longest` is the order that gets furthest, and `unplaced` the first operation to return that it lacks.
-    `before` has, by index, an operation that must come before another although they overlap.
+    `longest` is the order that gets furthest, and `unplaced` is the earliest-returning operation that it lacks.
+    `before` maps an operation's index to that of an overlapping operation that must precede it.
 
-    Where the model refuses the answer of `stuck`, the search goes on as if it had given another. The state counts as
-    possible only if all earlier answers fit then.
+    If the model rejects the response of `stuck` in some state, the search continues as if the response were unknown.
+    That state counts as possible only if all earlier responses can then be explained.
     """
 
     def __init__(
@@ -90,9 +94,9 @@ class Search:
         clock: Deadline,
     ) -> None:
         self._model, self.stuck = model, stuck
-        # In the order of returns, so that the lowest bit that a path lacks is the operation that is due first.
+        # Sorted by return, so that a path's lowest clear bit is the operation that is due next.
         self._operations = sorted((each for each in operations if each.call < return_of(stuck)), key=return_of)
-        self._bits = {each.index: 1 << place for place, each in enumerate(self._operations)}
+        self._bits = {each.index: 1 << i for i, each in enumerate(self._operations)}
         self._awaited = {index: self._bits.get(before.get(index, -1), 0) for index in self._bits}
         self._answered = (1 << sum(each.return_ is not None for each in self._operations)) - 1
         self._goal = self._bits[stuck.index].bit_length()
@@ -104,17 +108,17 @@ class Search:
         self._best = _Path((), 0, states[0])
         self._follow(states, known)
         while self._waiting and self._steps < STEPS and not (self._meetings and clock.spent()):
-            unanswered, _, _, path = heappop(self._waiting)
+            pending_count, _, _, path = heappop(self._waiting)
             for operation in self._next(path):
                 for longer in self._extended(path, operation):
-                    self._add(longer, unanswered + (operation.return_ is None))
+                    self._add(longer, pending_count + (operation.return_ is None))
         self.is_complete = not self._waiting
         self.longest = self._best.operations
         self.unplaced = self._operations[_reach(self._best)]
 
     @property
     def refusals(self) -> list[Refusal]:
-        """The states come first that need the fewest operations without an answer."""
+        """The candidate states, sorted by furthest progress and then by fewest pending operations."""
         found = []
         for (reach, _), meeting in sorted(self._meetings.values(), key=itemgetter(0), reverse=True):
             fits_others = reach >= self._goal
@@ -123,7 +127,7 @@ class Search:
         return found
 
     def _follow(self, states: Sequence[State], known: Sequence[Operation]) -> None:
-        """Let the search begin at each step of the known order."""
+        """Seed the search with every prefix of the known order."""
         paths = [_Path((), 0, state) for state in states]
         for path in paths:
             self._add(path, 0)
@@ -134,7 +138,7 @@ class Search:
                 self._add(path, 0)
 
     def _next(self, path: _Path) -> Iterator[Operation]:
-        """The operations that real time allows to come next."""
+        """Return the operations that real time and `before` allow next."""
         due = self._operations[_reach(path) :]
         left = (each for each in due if not path.done & self._bits[each.index])
         return (each for each in left if not due[0].precedes(each) and not self._awaited[each.index] & ~path.done)
@@ -149,10 +153,10 @@ class Search:
             left_by = path.left_by if state == path.state else operation
             yield _Path((*path.operations, operation), path.done | self._bits[operation.index], state, left_by, meeting)
 
-    def _add(self, path: _Path, unanswered: int) -> None:
-        """Note how far a path gets, unless an equal one needed only some of its operations without an answer.
+    def _add(self, path: _Path, pending_count: int) -> None:
+        """Record and enqueue a path, unless an equivalent path used a subset of its pending operations.
 
-        Paths wait the longer, the more such operations the search has added, because these can be combined without end.
+        Paths to which the search added fewer pending operations go first, because their combinations explode.
         """
         meeting, reach = path.meeting, _reach(path)
         equals = self._seen[path.done & self._answered, canonical(path.state), meeting and (meeting.form,)]
@@ -166,12 +170,12 @@ class Search:
         if reach < self._goal:
             if meeting is None or meeting.is_allowed:
                 self._best = max(self._best, path, key=self._merit)
-            heappush(self._waiting, (unanswered, -len(path.operations), next(self._numbers), path))
+            heappush(self._waiting, (pending_count, -len(path.operations), next(self._numbers), path))
 
     def _merit(self, path: _Path) -> tuple[int, int, int]:
         return _reach(path), (path.done & self._answered).bit_count(), -len(path.operations)
 
 
 def _reach(path: _Path) -> int:
-    """The number of returns that a path gets past: that of the ones at the end of its bits."""
+    """Return the number of returns that the path gets past, which is the number of trailing ones in `done`."""
     return (~path.done & (path.done + 1)).bit_length() - 1

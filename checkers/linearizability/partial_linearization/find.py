@@ -1,7 +1,7 @@
-"""Finds the longest order of an object's operations that real time and the model allow.
+"""Finds the longest partial linearization of one object.
 
-The engines find the first return at which the history is not linearizable, and an order up to there. dead_end.py then
-tries the other orders of the last operations. So the work in Python grows only with the length of the history.
+The engines locate the first return at which the history is not linearizable, and supply an order up to it. dead_end.py
+then tries other orders of only the last operations, so the work in Python is linear in the history's length.
 """
 
 from bisect import bisect_left
@@ -24,12 +24,12 @@ from ..verify import is_linearization
 from .dead_end import DeadEnd, Search, return_of
 
 WINDOW: Final = 60
-"""The number of operations at the end of an order whose states are kept, and whose other orders are tried."""
+"""Number of operations at the end of an order whose states are recorded, and which may be reordered."""
 
 
 @dataclass(frozen=True)
 class Point:
-    """An operation takes effect. It has several states only if the model leaves a choice."""
+    """A linearization point, with the states around it. Only a nondeterministic model has several."""
 
     operation: Operation
     before: tuple[State, ...]
@@ -53,11 +53,11 @@ def longest_order(
     before: Mapping[int, int] = {},
     partial: Sequence[int] = (),
 ) -> Order | None:
-    """The order that explains the answers of one object up to the latest return; None if none is found in time.
+    """Return the partial linearization that reaches the latest return, or None if none is verified in time.
 
-    `suspect` is an operation near which the order probably ends. It only saves time. `before` has the order of each
-    client's operations where equal times make them overlap, as `ties.loosened` gives it. `partial` is the partial
-    linearization with which the verdict's search got stuck. Only its end is searched again.
+    `suspect` is a guess at where the order ends, and only saves time. `before` preserves each client's order where
+    equal timestamps make its operations overlap (see `ties.loosened`). `partial` is the order with which the checker's
+    search got stuck; only its end is searched again.
     """
     operations = relevant(model, operations)
     try:
@@ -74,18 +74,18 @@ def longest_order(
 
 
 def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[int], clock: Deadline) -> Order | None:
-    """The longest order that begins like `partial`, found by a model that starts in the state near its end."""
+    """Keep the beginning of `partial`, and search only the rest, starting from the state at that point."""
     model = model.specialised(operations) if model.specialised else model
-    left = {each.index: each for each in operations}
-    start = _followed(model, [left.pop(index) for index in partial[: -2 * WINDOW]], clock)
+    remaining = {each.index: each for each in operations}
+    start = _followed(model, [remaining.pop(index) for index in partial[: -2 * WINDOW]], clock)
     if not start.points or len(start.points[-1].after) > 1:
         return None
     # The other hints may assume the model's own initial state.
     hints: dict[str, Any] = {"is_read": model.is_read, "agrees": model.agrees, "beside": model.beside}
     later = Model(model.name, model.functions, start.points[-1].after[0], model.step, **hints)
     linearized = set(partial[-2 * WINDOW :])
-    suspect = min((each for each in left.values() if each.index not in linearized), key=return_of)
-    rest = longest_order(later, [*left.values()], clock, suspect)
+    suspect = min((each for each in remaining.values() if each.index not in linearized), key=return_of)
+    rest = longest_order(later, [*remaining.values()], clock, suspect)
     if rest is None or rest.dead_end is None:
         return None
     order = Order((*start.operations, *rest.operations), rest.points, replace(rest.dead_end, is_complete=False))
@@ -95,16 +95,16 @@ def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[in
 def _until_first_failure(
     model: Model, operations: Sequence[Operation], before: Mapping[int, int], clock: Deadline, suspect: Operation | None
 ) -> tuple[Sequence[Operation], Operation | None]:
-    """A linearization of the history before its first impossible return, and the operation that returns there."""
+    """Return a linearization up to the first failing return, and the operation that returns there, if any."""
     by_index = {each.index: each for each in operations}
     returns = sorted((each for each in operations if each.return_ is not None), key=return_of)
 
     @cache
-    def order_with(answers: int) -> Sequence[int] | None:
-        """A linearization of the history up to so many answers."""
-        if not answers:
+    def order_with(responses: int) -> Sequence[int] | None:
+        """Return a linearization of the prefix with this many responses, or None."""
+        if not responses:
             return ()
-        cut = return_of(returns[answers - 1])
+        cut = return_of(returns[responses - 1])
         begun = (each for each in operations if each.call <= cut)
         part = relevant(model, [each if return_of(each) <= cut else weakened(each) for each in begun])
         fitted = model.specialised(part) if model.specialised else model
@@ -120,29 +120,29 @@ def _until_first_failure(
     possible, impossible = 0, len(returns) + 1
     guess = len(returns) if suspect is None else bisect_left(returns, return_of(suspect), key=return_of)
     stride = 1
-    while possible + 1 < impossible:  # Steps away from the guess double, until halving is quicker.
-        answers = guess if possible < guess < impossible else (possible + impossible) // 2
-        if order_with(answers) is None:
-            impossible, guess = answers, answers - stride
+    while possible + 1 < impossible:  # Exponential search from the guess, then bisection.
+        responses = guess if possible < guess < impossible else (possible + impossible) // 2
+        if order_with(responses) is None:
+            impossible, guess = responses, responses - stride
         else:
-            possible, guess = answers, answers + stride
+            possible, guess = responses, responses + stride
         stride *= 2
     order = [by_index[index] for index in _in_turn(order_with(possible) or (), before)]
     return order, returns[possible] if possible < len(returns) else None
 
 
 def _in_turn(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
-    """The order up to the first operation that overtakes an earlier one of its client."""
+    """Truncate the order at the first operation that overtakes an earlier one of the same client."""
     placed: set[int | None] = {None}
-    for place, index in enumerate(order):
+    for i, index in enumerate(order):
         if before.get(index) not in placed:
-            return order[:place]
+            return order[:i]
         placed.add(index)
     return order
 
 
 def _followed(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
-    """As much of the order as the model allows. The engine did not know the answers that came after its cut."""
+    """Return the longest prefix that the model accepts. The engine did not see the responses after its cut."""
     last: deque[Point] = deque(maxlen=WINDOW)
     length = 0
     for length, point in enumerate(_points(model, (model.initial,), proposed), 1):
@@ -171,7 +171,7 @@ def _to_dead_end(
     stuck: Operation,
     clock: Deadline,
 ) -> Order:
-    """The order with the best end that a search among its last operations finds."""
+    """Search for the best ending among the order's last operations, and attach the dead end."""
     fixed = order.operations[: len(order.operations) - len(order.points)]
     states = order.points[0].before if order.points else (model.initial,)
     placed = {each.index for each in fixed}
@@ -182,7 +182,7 @@ def _to_dead_end(
 
 
 def _is_verified(model: Model, operations: Sequence[Operation], order: Order) -> bool:
-    """Whether it is a linearization, if those operations may be left out that were still open at its dead end."""
+    """Verify the order as a linearization, treating operations that are still open at its dead end as optional."""
     indexes = [each.index for each in order.operations]
     if order.dead_end is not None:
         end, placed = return_of(order.dead_end.unplaced), set(indexes)

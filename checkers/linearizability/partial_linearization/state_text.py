@@ -1,4 +1,4 @@
-"""States and expected responses of a model as text, in JSON's notation like the recorded responses beside them."""
+"""Formats a model's states and expected responses in JSON notation, to match the recorded responses."""
 
 from collections.abc import Hashable
 from json import dumps
@@ -10,19 +10,19 @@ from ...models.model import Model, State
 
 
 def state_text(model: Model, state: State) -> str:
-    """The state, in the model's own words if it has any."""
+    """Format a state, using the model's `describe_state` if it defines one."""
     describe = value_text if model.describe_state is values.format_model_value else model.describe_state
     return str(describe(state)) or "empty"
 
 
 def expected_outputs(model: Model, state: State, operation: Operation) -> list[Hashable]:
-    """The outputs that the model allows. Some models also accept None, from a system that omits the response."""
+    """Return the allowed outputs. Drop None, which can stand for an omitted response, unless it is the only one."""
     outputs = [output for output, _ in model.step(state, operation)]
     return [each for each in outputs if each is not None] or outputs
 
 
 def expected_text(model: Model, state: State, operation: Operation) -> str:
-    """The allowed responses, as in `1 or 2`; "" if there are none, or if only the model's `agrees` understands them."""
+    """Format the allowed responses, as in `1 or 2`. Return "" if there are none, or only `agrees` can read them."""
     outputs = expected_outputs(model, state, operation)
     if outputs == [state]:
         return state_text(model, state)
@@ -32,7 +32,7 @@ def expected_text(model: Model, state: State, operation: Operation) -> str:
 
 
 def value_text(value: object) -> str:
-    """A state or an output. Sets are sorted, so that reports are deterministic."""
+    """Format a state or an output. Sets are sorted, so that reports are deterministic."""
     if isinstance(value, frozenset):
         return f"{{{', '.join(sorted(map(value_text, value)))}}}"
     if isinstance(value, tuple) and not hasattr(value, "_fields"):

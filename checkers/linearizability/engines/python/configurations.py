@@ -1,26 +1,27 @@
-"""The general engine in Python: configurations, and the rules by which a search goes on from them.
+"""The configurations and pruning rules of the WGL search (wgl.py).
 
-Just-in-time linearization (Lowe, "Testing for linearizability", Concurrency and Computation 2017) in a window. A
-configuration is a state, a mask of those open operations that are linearized, and how often each class of pending
-operations was used (pending: of unknown outcome; a class: those that do the same). Events are passed in order, and only
-the return of an operation that is not linearized yet makes the search choose: it tries sequences of open operations up
-to the one that returns. An operation's bit in the mask is its own from its call to its return only, so that masks are
-as wide as the concurrency, never as long as the history.
+This is just-in-time linearization (Lowe, "Testing for linearizability", Concurrency and Computation 2017). The search
+processes events in order, and branches only at the return of an operation that is not yet linearized, the *target*.
+There it tries sequences of open operations that end with the target.
 
-Rules that spare work, none of which changes an answer (tests break each and see it noticed):
+A *configuration* consists of the model state, a bit mask of the linearized open operations, and the number of pending
+operations used from each *class* of identical ones. An operation owns its bit only from its call to its return, so the
+mask's width depends on concurrency, not on the length of the history.
 
-* GREEDY: an operation that changes no state is linearized as soon as it is possible. Take any way to go on, and move it
-  to the front: it is possible there, states are the same, and all that returned before its call is linearized.
-* SYMMETRY: of open operations that do the same, only the one that returns first is tried: swap it with the other.
-  Pending ones of a class are used in the order of their calls.
-* DEAD: when a blind write is applied, those open blind writes come just before it whose value nobody finds but reads
-  open now, and these reads with them. In any way to go on the next change after such a write is a blind one again, or
-  there is none; so the write and its reads can be taken out there, and put in here. Not where compare-and-sets answered
-  False.
-* LIVE: a value is not overwritten that a completed operation must still find and nobody can bring back. This sees ahead
-  of the event at which no configuration is left, so it is off where that event is asked for.
-* DOMINANCE: a configuration is dropped when there is another that differs only in having used fewer pending operations:
-  these are optional. And one is only used where its value may be found before the return that is waited for.
+No pruning rule changes the verdict. The tests break each rule on purpose, and require that this is detected.
+
+* GREEDY: linearize a read-only operation as soon as it is legal. It can move to the front of any continuation, because
+  it is legal there, changes no state, and all operations that precede it are already linearized.
+* SYMMETRY: among identical open operations, try only the one that returns first, since it can swap with any other. Use
+  the pending operations of a class in call order.
+* DEAD: an open blind write is *dead* if only currently open reads can observe its value. When applying a blind write,
+  linearize the dead writes and their reads just before it. In any continuation, the next change after a dead write, if
+  any, is another blind write, so the dead write and its reads can move here. The rule is off if any compare-and-set
+  returned False.
+* LIVE: do not overwrite a value that a completed operation has yet to observe, unless some operation can restore it.
+  This lookahead can fail before the true failing event, so the rule is off when that event is needed.
+* DOMINANCE: drop a configuration if another differs only in having used fewer pending operations, which are optional.
+  Also, use a pending operation only if its value can be observed before the target returns.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -34,19 +35,18 @@ Columns: TypeAlias = RegisterColumns | TableColumns
 
 
 def in_order(times: Times) -> list[int]:
-    """The events: an operation's number for its call, the complement of that for its return. At one position calls
-    come first."""
+    """Return the events in order: `n` for the call of operation n, `~n` for its return. On ties, calls come first."""
     keyed = [(position, 0, operation) for operation, position in enumerate(times.call)]
     keyed += [(position, 1, operation) for operation, position in enumerate(times.return_) if position != NEVER]
     return [~operation if returns else operation for _, returns, operation in sorted(keyed)]
 
 
 Trail: TypeAlias = "tuple[Trail, int] | None"
-"""Operations in the order of their linearization, from the last on."""
+"""A linearization as a linked list: (earlier operations, last operation)."""
 
 
 def unwound(trail: Trail) -> list[int]:
-    """The operations of a trail from the first on."""
+    """Return the trail's operations in linearization order."""
     order = []
     while trail is not None:
         trail, operation = trail
@@ -55,14 +55,14 @@ def unwound(trail: Trail) -> list[int]:
 
 
 Configuration: TypeAlias = tuple[int, int, tuple[int, ...], Trail]
-"""State, mask, how often each class of pending operations was used; and how that came about."""
+"""(state, mask of linearized operations, number used from each pending class, trail)."""
 
 Choice: TypeAlias = int
-"""An open operation's number, or the complement of a class of pending ones."""
+"""The number of an open operation, or `~c` for the pending class c."""
 
 
 class Window:
-    """The operations that are open around some event, and what the rules say there."""
+    """Tracks the operations that are open at the current event, and applies the pruning rules."""
 
     def __init__(self, columns: Columns, events: list[int], rules: PruningRule) -> None:
         self.columns, self.events = columns, events
@@ -71,12 +71,12 @@ class Window:
         self.register = columns if isinstance(columns, RegisterColumns) else None
         self.outlook = None if self.register is None else Outlook(self.register, events)
         self.dead = self.outlook is not None and PruningRule.DEAD in rules and not self.outlook.any_differs
-        self.open: dict[int, int] = {}  # with their bits
+        self.open: dict[int, int] = {}  # Maps each open operation to its bit.
         self.open_pure: dict[int, int] = {}
-        self.available: list[int] = []  # how many of each class have been called
-        self.members: list[list[int]] = []  # the operations of each class, by call
+        self.available: list[int] = []  # The number of operations called so far, per class.
+        self.members: list[list[int]] = []  # The operations of each class, in call order.
         self.bit = [0] * len(columns.times)
-        self.returns: dict[int, int] = {~event: place for place, event in enumerate(events) if event < 0}
+        self.returns: dict[int, int] = {~event: position for position, event in enumerate(events) if event < 0}
         self._class: dict[int, int] = {}
         self._steps: dict[tuple[int, int], int] = {}
         self.pure = [self._is_pure(operation) for operation in range(len(columns.times))]
@@ -90,7 +90,7 @@ class Window:
         return bool(self.columns.pure[self.columns.code[operation]])
 
     def identity(self, operation: int) -> Hashable:
-        """Equal for operations that do the same."""
+        """Return a key that is equal for operations with the same transitions."""
         columns = self.columns
         if isinstance(columns, RegisterColumns):
             return columns.kind[operation], columns.a[operation], columns.b[operation]
@@ -105,7 +105,7 @@ class Window:
         return following
 
     def _assign(self) -> None:
-        """A bit to each completed operation from its call to its return; a class to pending ones that can matter."""
+        """Assign a reusable bit to each completed operation, and a class to each pending mutator."""
         classes: dict[Hashable, int] = {}
         free: list[int] = []
         bits = 0
@@ -126,13 +126,13 @@ class Window:
         self.available = [0] * len(self.members)
 
     def at_the_beginning(self) -> "Window":
-        """Another window on the same operations, before all events."""
+        """Return an independent window on the same operations, positioned before the first event."""
         other = copy(self)
         other.open, other.open_pure, other.available = {}, {}, [0] * len(self.members)
         return other
 
     def enter(self, operation: int) -> None:
-        """Pass the call of the operation."""
+        """Advance past the operation's call."""
         bit = self.bit[operation]
         if bit:
             self.open[operation] = bit
@@ -142,12 +142,12 @@ class Window:
             self.available[self._class[operation]] += 1
 
     def leave(self, operation: int) -> None:
-        """Pass the return of the operation."""
+        """Advance past the operation's return."""
         del self.open[operation]
         self.open_pure.pop(operation, None)
 
     def undo(self, event: int) -> None:
-        """Take back the last event."""
+        """Move back before the most recent event."""
         if event < 0:
             self.enter(~event)
         elif self.bit[event]:
@@ -156,7 +156,7 @@ class Window:
             self.available[self._class[event]] -= 1
 
     def absorbed(self, configuration: Configuration, operations: Iterable[int]) -> Configuration:
-        """Rule GREEDY, for some of the open operations that change nothing."""
+        """Rule GREEDY: linearize each of these open read-only operations that is legal now."""
         if not self.greedy:
             return configuration
         state, mask, used, trail = configuration
@@ -169,25 +169,25 @@ class Window:
         return state, mask, used, trail
 
     def choices(self, position: int, configuration: Configuration, target: int) -> list[Choice]:
-        """The ways to go on towards the return of `target`, the most promising last."""
+        """Return the operations that can be linearized next on the way to `target`, the most promising last."""
         state, mask, used, _ = configuration
         step, returns, pure = self.step, self.returns, self.pure
-        waits = [operation for operation, bit in self.open.items() if not mask & bit]
-        absorbs = self.greedy and self.register is not None  # so that what changes nothing is not possible here
+        waiting = [operation for operation, bit in self.open.items() if not mask & bit]
+        absorbs = self.greedy and self.register is not None  # If so, all legal reads are already linearized.
         endangered = self.live and self.is_endangered(position, state)
-        ways = []
-        for operation in waits:
+        moves = []
+        for operation in waiting:
             if absorbs and pure[operation]:
                 continue
             following = step(state, operation)
             if following == NOWHERE:
                 continue
-            if not (endangered and self.is_doomed(position, waits, state, operation, following)):
-                ways.append((self._helps(following, operation, target), -returns[operation], operation))
-        ways.sort()
-        if self.symmetry and len(ways) > 1:
-            ways = self._first_of_each_kind(ways)
-        chosen = [way[2] for way in ways]
+            if not (endangered and self.is_doomed(position, waiting, state, operation, following)):
+                moves.append((self._helps(following, operation, target), -returns[operation], operation))
+        moves.sort()
+        if self.symmetry and len(moves) > 1:
+            moves = self._first_of_each_kind(moves)
+        chosen = [move[2] for move in moves]
         if not self.members:
             return chosen
         pending = []
@@ -197,32 +197,32 @@ class Window:
                 following = step(state, operation)
                 if (
                     following not in (NOWHERE, state)
-                    and not (endangered and self.is_doomed(position, waits, state, operation, following))
-                    and (not self.dominance or self.is_wanted(waits, following))
+                    and not (endangered and self.is_doomed(position, waiting, state, operation, following))
+                    and (not self.dominance or self.is_wanted(waiting, following))
                 ):
                     pending.append((self._helps(following, operation, target), ~number))
         pending.sort(reverse=True)
-        if pending and pending[0][0] and not (ways and ways[-1][0]):
+        if pending and pending[0][0] and not (moves and moves[-1][0]):
             chosen.append(pending.pop(0)[1])
         return [choice for _, choice in pending] + chosen
 
-    def _first_of_each_kind(self, ways: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
-        """Rule SYMMETRY."""
+    def _first_of_each_kind(self, moves: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
+        """Rule SYMMETRY: among identical operations, keep the one that returns first."""
         first: dict[Hashable, tuple[int, int, int]] = {}
-        for way in ways:
-            other = first.setdefault(self.identity(way[2]), way)
-            if way[1] > other[1]:
-                first[self.identity(way[2])] = way
-        return ways if len(first) == len(ways) else [way for way in ways if first[self.identity(way[2])] is way]
+        for move in moves:
+            other = first.setdefault(self.identity(move[2]), move)
+            if move[1] > other[1]:
+                first[self.identity(move[2])] = move
+        return moves if len(first) == len(moves) else [move for move in moves if first[self.identity(move[2])] is move]
 
     def _helps(self, following: int, operation: int, target: int) -> int:
-        """How much sooner an operation leads to the target: 2 if it is the target, 1 if the target can be next."""
+        """Score an operation: 2 if it is the target, 1 if the target is legal after it (registers only), else 0."""
         if operation == target:
             return 2
         return int(self.register is not None and self.step(following, target) != NOWHERE)
 
     def apply(self, position: int, configuration: Configuration, choice: Choice) -> Configuration:
-        """The configuration after the choice."""
+        """Return the configuration after linearizing the choice."""
         state, mask, used, trail = configuration
         operation = choice if choice >= 0 else self.members[~choice][used[~choice]]
         following = self.step(state, operation)
@@ -237,7 +237,7 @@ class Window:
         return self.absorbed((following, mask, used, (trail, operation)), self.open_pure)
 
     def squeezed_in(self, position: int, mask: int, operation: int) -> Iterator[int]:
-        """Rule DEAD: what comes just before the operation."""
+        """Rule DEAD: yield the dead writes and their reads, to be linearized just before the operation."""
         register = self.register
         if register is None or register.kind[operation] != WRITE:
             return
@@ -252,38 +252,40 @@ class Window:
                         yield read
 
     def is_dead(self, position: int, value: int) -> bool:
-        """Whether nobody but reads that are open now can find the value."""
+        """Return whether only currently open reads can still observe the value."""
         assert self.outlook is not None
         outlook = self.outlook
         taken = value in outlook.pending_taken or outlook.last_taker_return.get(value, -1) >= position
         return not taken and outlook.last_read_call.get(value, -1) < position
 
     def is_endangered(self, position: int, state: int) -> bool:
-        """Whether nobody who is called later, or may never return, can bring the state back."""
+        """Return whether no future or pending operation can restore the state."""
         outlook = self.outlook
         if outlook is None or state in outlook.pending_produced:
             return False
         return outlook.last_producer_call.get(state, -1) < position
 
     def is_doomed(self, position: int, waits: Sequence[int], state: int, operation: int, following: int) -> bool:
-        """Rule LIVE: whether the operation overwrites what somebody must still find, when only open ones could bring it
-        back and none does."""
+        """Rule LIVE: return whether the operation overwrites a needed state that no waiting operation restores.
+
+        The caller has checked that the state `is_endangered`.
+        """
         register, outlook = self.register, self.outlook
         if register is None or outlook is None or following == state:
             return False
-        found = outlook.last_observer_call.get(state, -1) >= position
+        is_needed = outlook.last_observer_call.get(state, -1) >= position
         for other in waits:
             if other != operation:
                 kind = register.kind[other]
                 if kind in (WRITE, CAS) and register.b[other] == state:
                     return False
-                found = found or (kind in (READ, CAS) and register.a[other] == state)
-        return found
+                is_needed = is_needed or (kind in (READ, CAS) and register.a[other] == state)
+        return is_needed
 
     def is_wanted(self, waits: Sequence[int], value: int) -> bool:
-        """Whether anybody may find the value before the return that is waited for.
+        """Return whether any operation can observe the value before the target returns.
 
-        If not, it is overwritten blindly, or who finds it can wait, and the pending operation with it.
+        If not, a pending write of it would be overwritten blindly, or can be postponed together with its observer.
         """
         register, outlook = self.register, self.outlook
         if register is None or outlook is None or outlook.any_differs or value in outlook.pending_taken:
@@ -292,7 +294,10 @@ class Window:
 
 
 class Outlook:
-    """What is still to come for each value of a register, in places of events."""
+    """Lookahead tables: for each register value, the position of the last event that uses it in each role.
+
+    A *producer* writes the value, a *taker* is a compare-and-set that expects it, and an *observer* is a read or taker.
+    """
 
     def __init__(self, register: RegisterColumns, events: Sequence[int]) -> None:
         self.last_read_call: dict[int, int] = {}
@@ -326,7 +331,7 @@ class Outlook:
 
 
 class Seen:
-    """The configurations that a search has seen."""
+    """The set of visited configurations."""
 
     def __init__(self, dominance: bool) -> None:
         self.size = 0
@@ -334,7 +339,7 @@ class Seen:
         self._used: dict[tuple[int, int, int], list[tuple[int, ...]]] = {}
 
     def add(self, position: int, configuration: Configuration) -> bool:
-        """Take a configuration, unless it is there or another dominates it. Whether it was taken."""
+        """Add a configuration and return True, unless it is already present or dominated."""
         state, mask, used, _ = configuration
         key = position, state, mask
         others = self._used.get(key)
@@ -349,5 +354,5 @@ class Seen:
 
 
 def dominates(fewer: tuple[int, ...], more: tuple[int, ...]) -> bool:
-    """Rule DOMINANCE: whether no pending operation was used more often."""
+    """Rule DOMINANCE: return whether `fewer` uses at most as many pending operations as `more`, in every class."""
     return all(x <= y for x, y in zip(fewer, more, strict=True))

@@ -108,11 +108,11 @@ class _Search:
         """Replace the frontier by the configurations in which the operation is satisfied."""
         is_read = operation in self.reads
         visited: dict[int, list[_Configuration]] = defaultdict(list)
-        kept: dict[int, list[_Configuration]] = defaultdict(list)
+        survivors: dict[int, list[_Configuration]] = defaultdict(list)
         serial = count()
         queue = sorted((self._priority(each), next(serial), each) for each in self.frontier)
         while queue:
-            if not self.is_relaxed and sum(map(len, kept.values())) >= self.width:
+            if not self.is_relaxed and sum(map(len, survivors.values())) >= self.width:
                 self.is_exact = False
                 break
             self.meter.tick()
@@ -121,15 +121,15 @@ class _Search:
             is_finished = operation in (current.satisfied if is_read else current.applied)
             was_satisfied = number < len(self.frontier) and operation in current.satisfied
             if is_finished or was_satisfied:
-                self._add(current.without(operation), kept[current.value])
+                self._add(current.without(operation), survivors[current.value])
             if not is_finished and (stored := self._add(current, visited[current.value])):
                 for successor in self._successors(stored):
                     heappush(queue, (self._priority(successor), next(serial), successor))
-        self.frontier = [each for of_value in kept.values() for each in of_value]
+        self.frontier = [each for of_value in survivors.values() for each in of_value]
         (self.reads if is_read else self.open_updates).remove(operation)
 
     def _successors(self, current: _Configuration) -> Iterator[_Configuration]:
-        """Apply each update. Of those with the same effect, the one that returns first is enough."""
+        """Yield the result of each legal update. Among updates with the same effect, try only the first to return."""
         columns = self.columns
         writes = {each for each in self.open_updates if columns.kind[each] == WRITE}
         tried = set()
@@ -154,7 +154,7 @@ class _Search:
         return current._replace(satisfied=current.satisfied | possible)
 
     def _priority(self, current: _Configuration) -> tuple[int, int]:
-        """A heuristic, lowest first. Writes are worth more than compare-and-sets, and the last of a class the most."""
+        """Return a heuristic cost. Using a write costs more than a compare-and-set, and scarce classes cost most."""
         cost = 0
         for counter, operation in self.timed_out.items():
             left = self.supply[counter] - current.used[counter]
@@ -164,20 +164,20 @@ class _Search:
 
     def _add(self, new: _Configuration, stored: list[_Configuration]) -> _Configuration | None:
         """Store or merge a configuration, and return the result. Return None if a stored one dominates it."""
-        alike = []
+        mergeable = []
         for index, other in enumerate(stored):
             if new.satisfied <= other.satisfied and other.applied <= new.applied:
                 excess = _excess(other.used, new.used)
                 if not excess:
                     return None
                 if (other.satisfied, other.applied) == (new.satisfied, new.applied):
-                    alike.append((excess, index))
+                    mergeable.append((excess, index))
         if self.configurations == self.max_configurations:
             raise LimitReachedError(StopReason.CONFIGURATIONS)
         self.configurations += 1
-        if self.is_relaxed and len(alike) >= self.width:
+        if self.is_relaxed and len(mergeable) >= self.width:
             self.is_exact = False
-            _, nearest = min(alike)
+            _, nearest = min(mergeable)
             stored[nearest] = new._replace(used=tuple(map(min, new.used, stored[nearest].used)))
             return stored[nearest]
         stored.append(new)
@@ -185,5 +185,5 @@ class _Search:
 
 
 def _excess(counts: Sequence[int], others: Sequence[int]) -> int:
-    """The sum of the amounts by which the counts are higher than the others."""
+    """Return the total amount by which `counts` exceeds `others`, ignoring counts that are lower."""
     return sum(own - other for own, other in zip(counts, others, strict=True) if own > other)

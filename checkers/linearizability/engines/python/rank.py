@@ -1,4 +1,4 @@
-"""Turns the times of calls and returns into positions in one order; the twin in Python of `_native/rank.hpp`."""
+"""Converts call and return timestamps to event positions. The Python equivalent of `_native/rank.hpp`."""
 
 from array import array
 from typing import Final
@@ -9,14 +9,14 @@ from ..columns import NEVER, RegisterColumns, Times
 from ..meter import Meter
 
 NO_TIME: Final = 2**63 - 1
-"""The time of a return that never came."""
+"""The return time of a pending operation."""
 
 
 def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "array[int]"]:
-    """Operations in the order of their calls, with positions for times, and their numbers in the given ones.
+    """Sort operations by call, and replace timestamps with positions. Also return their original numbers.
 
-    At the same time calls come before returns, so that operations that only touch each other are concurrent. Raises
-    ValueError if one returns before its call, and what the meter does.
+    At equal times, calls come before returns, so intervals that only touch are concurrent. Raise ValueError if an
+    operation returns before its call, and LimitReachedError at a limit.
     """
     calls, returns = columns.times.call, columns.times.return_
     if any(end < start for start, end in zip(calls, returns, strict=True)):

@@ -1,14 +1,14 @@
-"""Searching by repair: a single order, which is mended where it gets stuck. The twin of `_native/repair.hpp`.
+"""A local search that builds one order and repairs it when stuck. The Python equivalent of `_native/repair.hpp`.
 
-This search is for registers with repeated values and many open operations. There the other searches go back to the last
-choice, although the mistake may be a hundred choices ago. For example, the only write of a value was used before the
-call of a read that needs it.
+It suits registers with repeated values and high concurrency. There, backtracking revises the latest choice, although
+the mistake may be a hundred choices back. For example, the only write of a value was used before the call of a read
+that needs it.
 
-This search linearizes an operation only when another one returns that needs it. If no such operation is left, it finds
-the earlier choices that stand in the way, changes one of them, and goes on from there. It keeps a plan for each
-operation: to wait, or to hurry. It changes some plans at random, to avoid running in circles.
+This search *takes* (linearizes) an update only when a returning operation, the *target*, needs it. If no suitable
+update is left, it finds the earlier choices that block the target, changes one, and resumes from there. Each operation
+has a *plan*: it may *wait* until some position, or *hurry* and be taken early. Random changes to plans prevent cycles.
 
-It never finds that there is no linearization.
+The search can find a linearization, but cannot prove that none exists.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,25 +21,24 @@ from ..meter import Meter
 
 
 class Repair:
-    """A search for a linearization of operations on a register. `configurations` are those from which an
-    operation had to be taken."""
+    """The state of a repair search. `configurations` counts the returns at which the target was not yet taken."""
 
     def __init__(self, columns: RegisterColumns, events: Sequence[int], meter: Meter) -> None:
         self.columns, self.events, self.meter = columns, events, meter
         self.configurations = 0
         self._plans = [_Plan() for _ in columns.kind]
-        for place, event in enumerate(events):
+        for position, event in enumerate(events):
             if event < 0:
-                self._plans[~event].returns = place
+                self._plans[~event].returns = position
             else:
-                self._plans[event].called = place
+                self._plans[event].called = position
         self._position = 0
         self._taken: list[_Step] = []
         self._taken_before = [0] * len(events)
-        """How many operations were taken before each event."""
+        """The number of operations taken before each event."""
         self._open: dict[int, None] = {}
         self._helpers: list[int] = []
-        """The operation that was last waited for, and all that could be of use to it if only they were possible."""
+        """The latest target, and the updates that would lead to it if they were legal."""
         self._random = Random(1)
 
     @property
@@ -48,7 +47,7 @@ class Repair:
         return [step.operation for step in self._taken]
 
     def run(self, limit: float) -> bool:
-        """Whether it has found a linearization. If not, by `limit` configurations, it can be called again."""
+        """Start or resume the search. Return True on success, or False after `limit` configurations in total."""
         while self._position < len(self.events):
             self.meter.tick()
             self._taken_before[self._position] = len(self._taken)
@@ -90,7 +89,7 @@ class Repair:
         return (hurries or self.columns.is_pure(operation)) and self._is_possible(operation)
 
     def _take(self, operation: int | None) -> None:
-        """Take the operation, and all that are welcome after it."""
+        """Take the operation, followed by the reads and hurrying compare-and-sets that it enables."""
         while operation is not None:
             self._add(operation)
             if self.columns.is_pure(operation):
@@ -105,7 +104,7 @@ class Repair:
         self._taken.append(_Step(operation, self.columns.step(self._value, operation), self._position))
 
     def _lead_to(self, target: int) -> bool:
-        """Take the operation that returns now, after others where it needs them. Whether that was possible."""
+        """Take the target, after any updates that it needs. Return whether that succeeded."""
         while not self._is_taken(target):
             following: int | None = target
             if self.columns.kind[target] == WRITE or not self._is_possible(target):
@@ -122,7 +121,7 @@ class Repair:
         return self.columns.kind[operation] == WRITE and self._plans[operation].hurries
 
     def _first_towards(self, target: int) -> int | None:
-        """The first of the fewest operations after which the target is possible."""
+        """Return the first operation of the shortest legal sequence that ends with the target, or None."""
         self._helpers = helpers = [target]
         if self._is_possible(target):
             return target
@@ -145,15 +144,15 @@ class Repair:
     def _leads(self, operation: int, following: int) -> bool:
         return self.columns.step(self.columns.b[operation], following) != NOWHERE
 
-    # --- where it is stuck ---
+    # --- repairing a stuck order ---
 
     def _mend(self, target: int) -> None:
-        """Plan something anew that stands in the way of what returns now, and go back to where it matters."""
+        """Change the plan of an operation that blocks the target, and rewind to where the change takes effect."""
         called = self._plans[target].called
         changes = list(filter(None, (self._early(other, called) for other in self._open)))
-        for place in range(self._position - 1, called, -1):
+        for earlier in range(self._position - 1, called, -1):
             self.meter.tick()
-            if self.events[place] < 0 and (change := self._early(~self.events[place], called)):
+            if self.events[earlier] < 0 and (change := self._early(~self.events[earlier], called)):
                 changes.append(change)
         if self.columns.kind[target] != DIFFERS and (change := self._what_came_between(target)):
             changes.append(change)
@@ -172,7 +171,7 @@ class Repair:
         self._go_back(position)
 
     def _early(self, operation: int, called: int) -> "_Change | None":
-        """An operation that would be of use now, but was taken before the target was called, could have waited."""
+        """Propose delaying the operation if it would help the target, but was taken before the target's call."""
         if self.columns.is_pure(operation) or not self._is_taken(operation):
             return None
         step = self._plans[operation].step
@@ -183,18 +182,21 @@ class Repair:
         return self._taken[step].position, step, step + 1
 
     def _what_came_between(self, target: int) -> "_Change | None":
-        """The value was there already.
+        """Propose a change if the register held the target's expected value earlier.
 
-        If that was after the call, a compare-and-set could have hurried. If it was before, those that came between
-        could have waited, or come earlier.
+        If it did so after the target's call, the target, a compare-and-set, can hurry. Otherwise, the operations that
+        overwrote the value can wait or move earlier.
         """
-        taken, called, wanted = self._taken, self._plans[target].called, self.columns.a[target]
+        taken, called, expected = self._taken, self._plans[target].called, self.columns.a[target]
         call = self._taken_before[called]
-        if wanted in (taken[call - 1].value if call else self.columns.initial, *(step.value for step in taken[call:])):
+        if expected in (
+            taken[call - 1].value if call else self.columns.initial,
+            *(step.value for step in taken[call:]),
+        ):
             return None if self._plans[target].hurries else (called, 0, 0)
         later = call
         open_since = 0
-        while later and taken[later - 1].value != wanted:
+        while later and taken[later - 1].value != expected:
             later -= 1
             step = taken[later]
             plan = self._plans[step.operation]
@@ -204,14 +206,14 @@ class Repair:
             if self.columns.kind[step.operation] != WRITE or plan.hurries or step.position < open_since:
                 return None
         first = later
-        while first and taken[first - 1].value == wanted:
+        while first and taken[first - 1].value == expected:
             first -= 1
         if first == later or taken[first].position < open_since:
             return None
         return taken[first].position, later, call
 
     def _plan_at_random(self) -> None:
-        """Go back, seldom far, and let some of the operations that are open there hurry, and others wait."""
+        """Rewind by a random, usually short distance, and randomize the plans of the operations open there."""
         below = self._random.randrange
         self._go_back(max(0, self._position - 1 - below(1 << below(7))))
         for operation in self._open:
@@ -232,8 +234,15 @@ class Repair:
 
 
 class _Plan(Struct):
-    """The places of an operation's events; before which place it is not taken; whether it is as soon as that does no
-    harm; and its place among those taken, if it is there."""
+    """The scheduling state of one operation.
+
+    Attributes:
+        called: The position of its call.
+        returns: The position of its return.
+        waits: The earliest position at which it is taken to help a target.
+        hurries: Whether it is taken at the first harmless opportunity.
+        step: Its index in the order, if it is taken.
+    """
 
     called: int = 0
     returns: int = NEVER
@@ -249,5 +258,6 @@ class _Step(Struct, frozen=True):
 
 
 _Change = tuple[int, int, int]
-"""What to plan anew, and from which position on: the steps from a first to a last make way; if there are none, the
-target hurries."""
+"""(position, first, last): rewind to the position, and reschedule the steps `first:last`. If that range is empty, the
+target hurries instead.
+"""

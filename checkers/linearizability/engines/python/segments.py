@@ -1,7 +1,7 @@
-"""Parts of a register history that must have an order by themselves; the twin in Python of `_native/segment.hpp`.
+"""Extracts a segment of a register history for a separate check. The Python equivalent of `_native/segment.hpp`.
 
-When a search is stuck, a part without any order proves quickly that the whole history has none. Without this proof the
-search would have to try all orders of the earlier operations.
+When a search is stuck, a non-linearizable segment quickly refutes the whole history. Without it, the search would have
+to try all orders of the earlier operations.
 """
 
 from array import array
@@ -13,14 +13,17 @@ from ..columns import CAS, NEVER, WRITE, RegisterColumns, Times
 
 
 class Segment(Struct, frozen=True):
-    """Events around one at which a search is stuck.
+    """The events around the point where a search is stuck.
 
-    If the history is linearizable, then so is the segment from one of `starts`: take what a linearization holds after
-    the moment at which the segment begins, and before that at which it ends. Operations that were open at either moment
-    may be missing there, so they are pending in the segment if they can change the value, and left out of it if not.
+    If the history is linearizable, so is the segment from one of `starts`: take the part of the linearization between
+    the segment's boundaries. Operations that are open at a boundary may fall outside that part. They are therefore
+    pending in the segment if they are updates, and omitted otherwise.
 
-    `begin` is the first of its events, `numbers` are those of its operations in the history, and `starts` the values
-    that may be there when it begins: each that some operation looks for, and one for all the others.
+    Attributes:
+        columns: The segment's operations.
+        begin: The position of its first event in the history.
+        numbers: The numbers of its operations in the history.
+        starts: The possible initial values: each value that an operation tests for, and one that represents the rest.
     """
 
     columns: RegisterColumns
@@ -30,10 +33,10 @@ class Segment(Struct, frozen=True):
 
 
 def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: int) -> Segment:
-    """Some `width` events before `stuck`, and half as many after it. It begins where the fewest operations are open."""
+    """Extract up to `width` events before `stuck`, and half as many after. Begin where the fewest updates are open."""
     begin = _beginning(columns, events, max(0, stuck - width), max(0, stuck - width // 2))
     end = min(len(events), stuck + 1 + width // 2)
-    place = {event: number - begin + 1 for number, event in enumerate(events[begin:end], begin)}
+    positions = {event: number - begin + 1 for number, event in enumerate(events[begin:end], begin)}
     open_then: dict[int, None] = {}
     for event in events[:begin]:
         if event >= 0:
@@ -41,10 +44,10 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
         else:
             del open_then[~event]
     before = [each for each in open_then if _changes(columns, each)]
-    inside = [each for each in events[begin:end] if each >= 0 and (~each in place or _changes(columns, each))]
+    inside = [each for each in events[begin:end] if each >= 0 and (~each in positions or _changes(columns, each))]
     numbers = before + inside
-    calls = array("i", [0] * len(before) + [place[each] for each in inside])
-    returns = array("i", [NEVER] * len(before) + [place.get(~each, NEVER) for each in inside])
+    calls = array("i", [0] * len(before) + [positions[each] for each in inside])
+    returns = array("i", [NEVER] * len(before) + [positions.get(~each, NEVER) for each in inside])
     kind = array("B", map(columns.kind.__getitem__, numbers))
     a, b = array("i", map(columns.a.__getitem__, numbers)), array("i", map(columns.b.__getitem__, numbers))
     if begin == 0:
@@ -61,11 +64,11 @@ def _changes(columns: RegisterColumns, operation: int) -> bool:
 
 
 def _beginning(columns: RegisterColumns, events: Sequence[int], first: int, last: int) -> int:
-    found, count, fewest = first, 0, NEVER
-    for place, event in enumerate(events[: last + 1]):
-        if place >= first and count <= fewest:
-            found, fewest = place, count
+    best, count, fewest = first, 0, NEVER
+    for position, event in enumerate(events[: last + 1]):
+        if position >= first and count <= fewest:
+            best, fewest = position, count
         operation = max(event, ~event)
         if _changes(columns, operation) and columns.times.return_[operation] != NEVER:
             count += 1 if event >= 0 else -1
-    return found
+    return best

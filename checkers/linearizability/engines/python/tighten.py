@@ -1,8 +1,8 @@
-"""Makes register histories smaller without changing the answer; the twin in Python of `_native/tighten.hpp`.
+"""Simplifies a register history without changing its verdict. The Python equivalent of `_native/tighten.hpp`.
 
-First, a pending operation is left out if no operation can have read its value. Second, if only one operation can have
-written a value, the write happened before any of its readers returned, and the reads happened after the call of the
-write. Their intervals shrink to these bounds. prepare.py does the same for any model.
+First, omit each pending operation whose value no operation can have read. Second, if a value has only one possible
+writer, the write took effect before any of its readers returned, and the reads took effect after the write's call.
+Narrow their intervals to these bounds. prepare.py does the same for any model.
 """
 
 from ..columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns
@@ -10,14 +10,11 @@ from ..meter import Meter
 
 
 def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[int], list[int]]:
-    """The operations that are left, with their calls and returns: linearizable exactly if the given ones are.
-
-    Raises what the meter does.
-    """
-    kept = _observed(columns)
+    """Return the numbers, calls and returns of the remaining operations. May raise LimitReachedError."""
+    remaining = _observed(columns)
     meter.look()
     call, return_ = list(columns.times.call), list(columns.times.return_)
-    source = _sources(columns, kept)
+    source = _sources(columns, remaining)
     meter.look()
     for reader in sorted(source, key=return_.__getitem__):
         meter.tick()
@@ -25,13 +22,14 @@ def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[i
         while operation in source and return_[source[operation]] > return_[operation]:
             return_[source[operation]] = return_[operation]
             operation = source[operation]
-    if not _raise(call, source) or any(return_[each] < call[each] for each in kept):
-        call, return_ = list(columns.times.call), list(columns.times.return_)  # The engine will find out without this.
-    return kept, [call[each] for each in kept], [return_[each] for each in kept]
+    if not _raise(call, source) or any(return_[each] < call[each] for each in remaining):
+        # The history is invalid. Keep the original intervals, and let the engine report it.
+        call, return_ = list(columns.times.call), list(columns.times.return_)
+    return remaining, [call[each] for each in remaining], [return_[each] for each in remaining]
 
 
 def _observed(columns: RegisterColumns) -> list[int]:
-    """All operations but the pending ones that nobody observes."""
+    """Return all operations except the unobserved pending ones."""
     last_found: dict[int, int] = {}
     last_differs = -1
     writers: dict[int, list[int]] = {}
@@ -57,19 +55,19 @@ def _observed(columns: RegisterColumns) -> list[int]:
     return [operation for operation in range(len(columns.kind)) if operation not in left_out]
 
 
-def _sources(columns: RegisterColumns, kept: list[int]) -> dict[int, int]:
-    """For each operation that found a value, the only operation that can have written it, where there is just one."""
+def _sources(columns: RegisterColumns, operations: list[int]) -> dict[int, int]:
+    """Map each read and compare-and-set to the writer of the value that it saw, if that writer is unique."""
     writer: dict[int, int | None] = {columns.initial: None}
-    for operation in kept:
+    for operation in operations:
         if columns.kind[operation] in (WRITE, CAS):
             value = columns.b[operation]
             writer[value] = None if value in writer else operation
-    found = {each: writer.get(columns.a[each]) for each in kept if columns.kind[each] in (READ, CAS)}
-    return {reader: source for reader, source in found.items() if source is not None and source != reader}
+    candidates = {each: writer.get(columns.a[each]) for each in operations if columns.kind[each] in (READ, CAS)}
+    return {reader: source for reader, source in candidates.items() if source is not None and source != reader}
 
 
 def _raise(call: list[int], source: dict[int, int]) -> bool:
-    """Let calls be no earlier than those of their sources. False where operations need each other in a circle."""
+    """Move each call forward to at least its source's call. Return False if the sources form a cycle."""
     done: set[int] = set()
     for start in source:
         path: dict[int, None] = {}

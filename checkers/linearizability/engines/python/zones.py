@@ -1,15 +1,18 @@
-"""Decides registers whose values are written once, in linear time; the twin in Python of `_native/zones.hpp`.
+"""Checks registers with uniquely written values in linear time. The Python equivalent of `_native/zones.hpp`.
 
-Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, extended to successful compare-and-sets.
-A value written by a compare-and-set was held at once after the value it took the place of. So all values fall into
-blocks: a blind write (or the initial value) and the compare-and-sets that follow from it, with the reads of each value,
-in an order that is forced. A block reaches from `first`, the first return in it, to `last`, the last call. Where
-first < last it holds the register all that time (forward); otherwise some moment between last and first is enough
-(backward). The history is linearizable exactly if each block is consistent in itself, no two forward ones overlap, and
-no backward one lies inside a forward one.
+This extends Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, to successful
+compare-and-sets. A value's *taker* is the compare-and-set that replaced it. A *block* consists of a blind write (or the
+initial value), the chain of takers that follows it, and the reads of these values. Its internal order is forced.
 
-(counterexample/zone_conflicts.py finds every conflict, to explain it, and among values of which some are written twice;
-this only decides.)
+Let `first` be a block's earliest return, and `last` its latest call. If first < last, the block is *forward*: it holds
+the register throughout that interval. Otherwise it is *backward*, and needs only one instant between last and first.
+The history is linearizable if and only if each block is internally consistent, no two forward blocks overlap, and no
+backward block lies inside a forward one.
+
+For example, in the sequential history `write 1, write 2, read → 1`, the backward block of 2 lies inside the forward
+block of 1.
+
+This module only gives the verdict. counterexample/zone_conflicts.py lists conflicts, and tolerates repeated values.
 """
 
 from collections.abc import Iterator
@@ -22,18 +25,19 @@ from ..meter import Meter
 _NOBODY = -1
 
 Zone: TypeAlias = tuple[int, bool, int, int, int, int]
-"""Where a block starts, whether it is forward, its first return, the writer of its first value, its last call, and that
-value. In this order: at one position calls, with which backward ones start, come before returns."""
+"""A block's (start, is forward, first return, first writer, last call, first value). At equal starts, backward blocks
+sort first, because they start with a call.
+"""
 
 
 class InapplicableError(Exception):
-    """A value is written twice, a compare-and-set leaves what it found, or one that answered False has no place."""
+    """A value is written twice, a compare-and-set keeps its value, or one that returned False fits nowhere."""
 
 
 def decide(columns: RegisterColumns, meter: Meter) -> list[int] | None:
-    """A linearization of the operations, or None if there is none. Raises InapplicableError, and what the meter does.
+    """Return a linearization, or None if there is none. The operations must be in call order.
 
-    Operations are in the order of their calls.
+    May raise InapplicableError or LimitReachedError.
     """
     order = _Blocks(columns, meter).arranged()
     if order is not None and DIFFERS in columns.kind:
@@ -42,7 +46,7 @@ def decide(columns: RegisterColumns, meter: Meter) -> list[int] | None:
 
 
 class _Blocks:
-    """Who wrote, read and took each value; -1 for nobody. Readers of a value are linked, by call."""
+    """Indexes each value's writer and readers, with -1 for none. Its readers form a linked list in call order."""
 
     def __init__(self, columns: RegisterColumns, meter: Meter) -> None:
         self.columns, self.meter = columns, meter
@@ -77,7 +81,7 @@ class _Blocks:
                     self.takers.append(operation)
 
     def arranged(self) -> list[int] | None:
-        """All operations block by block, those of a forward one first that covers others; None if that cannot be."""
+        """Return a linearization without the compare-and-sets that returned False, or None if there is none."""
         happened = self._happened()
         if self._is_unwritten_found():
             return None
@@ -85,20 +89,20 @@ class _Blocks:
         return None if taker is None else self._in_order(happened, taker)
 
     def _happened(self) -> list[bool]:
-        """For each operation: a pending one took effect exactly if its value was found by one that did."""
+        """Flag the operations that took effect: completed ones, and pending ones whose value a flagged one saw."""
         columns, writer = self.columns, self.writer
         happened = [end != NEVER for end in columns.times.return_]
         if all(happened):
             return happened
-        found = [value for value, reader in enumerate(self.reader) if reader >= 0]
-        found += [columns.a[each] for each in self.takers if happened[each]]
-        while found:
+        observed = [value for value, reader in enumerate(self.reader) if reader >= 0]
+        observed += [columns.a[each] for each in self.takers if happened[each]]
+        while observed:
             self.meter.tick()
-            operation = writer[found.pop()]
+            operation = writer[observed.pop()]
             if operation >= 0 and not happened[operation]:
                 happened[operation] = True
                 if columns.kind[operation] == CAS:
-                    found.append(columns.a[operation])
+                    observed.append(columns.a[operation])
         return happened
 
     def _is_unwritten_found(self) -> bool:
@@ -106,7 +110,7 @@ class _Blocks:
         return any(reader >= 0 > writer and value != self.columns.initial for value, (reader, writer) in pairs)
 
     def _taker(self, happened: list[bool]) -> list[int] | None:
-        """The compare-and-set that found each value; None where two did, or one found a value that nobody wrote."""
+        """Return each value's taker. Return None if a value has two takers, or was taken but never written."""
         taker = [_NOBODY] * self.columns.values
         for operation in self.takers:
             if happened[operation]:
@@ -122,7 +126,7 @@ class _Blocks:
             return None
         order: list[int] = []
         later: list[int] = []
-        covered = -2  # up to here, by the last forward block
+        covered = -2  # The end of the latest forward block.
         for start, _, first, number, last, value in sorted(zones):
             self.meter.tick()
             if start > covered or (start == covered and first < last):
@@ -138,7 +142,7 @@ class _Blocks:
         return order + later
 
     def _zones(self, happened: list[bool], taker: list[int]) -> list[Zone] | None:
-        """Of each block; None where one is not possible in itself."""
+        """Return the zone of each block, or None if a block is internally inconsistent."""
         columns, reader, next_reader = self.columns, self.reader, self.next_reader
         call, return_ = columns.times.call, columns.times.return_
         zones: list[Zone] = []
@@ -169,13 +173,13 @@ class _Blocks:
                 value = columns.b[after]
                 chained += 1
             if last >= 0:
-                found = columns.initial if root < 0 else columns.b[root]
-                zones.append((min(first, last), first < last, first, root, last, found))
-        # Compare-and-sets in no chain form a circle, each in need of what another one left.
+                first_value = columns.initial if root < 0 else columns.b[root]
+                zones.append((min(first, last), first < last, first, root, last, first_value))
+        # Any compare-and-sets outside the chains form a cycle, in which each needs another's value.
         return zones if chained == sum(each >= 0 for each in taker) else None
 
     def _emit(self, value: int, writer: int, taker: list[int], order: list[int]) -> None:
-        """Add the operations of the block from this value on."""
+        """Append the block that starts with this value to `order`."""
         while True:
             if writer >= 0:
                 order.append(writer)
@@ -190,39 +194,39 @@ class _Blocks:
 
 
 def _with_differing(columns: RegisterColumns, order: list[int]) -> list[int]:
-    """The order with the compare-and-sets that answered False put in, each at the first place where it is possible.
+    """Insert each compare-and-set that returned False at its earliest legal index in the order.
 
-    Raises InapplicableError where this fails: another order might have room for it.
+    Raise InapplicableError if one does not fit, because a different order might admit it.
     """
     call, return_ = columns.times.call, columns.times.return_
     held_from, held_until = {columns.initial: 0}, {}
     value = columns.initial
-    for place, operation in enumerate(order):
+    for index, operation in enumerate(order):
         if columns.kind[operation] in (WRITE, CAS):
-            held_until[value] = place
+            held_until[value] = index
             value = columns.b[operation]
-            held_from[value] = place + 1
+            held_from[value] = index + 1
     held_until[value] = len(order)
-    returned = sorted((return_[operation], place + 1) for place, operation in enumerate(order))
+    returned = sorted((return_[operation], index + 1) for index, operation in enumerate(order))
     differing = [
         operation for operation, kind in enumerate(columns.kind) if kind == DIFFERS and return_[operation] != NEVER
     ]
     by_return = sorted(differing, key=return_.__getitem__)
-    place_of: dict[int, int] = {}
+    slot_of: dict[int, int] = {}
     earliest = passed = passed_differing = 0
     for operation in differing:
         while passed < len(returned) and returned[passed][0] < call[operation]:
             earliest = max(earliest, returned[passed][1])
             passed += 1
         while return_[by_return[passed_differing]] < call[operation]:
-            earliest = max(earliest, place_of[by_return[passed_differing]])
+            earliest = max(earliest, slot_of[by_return[passed_differing]])
             passed_differing += 1
-        found = columns.a[operation]
-        held = found in held_from and held_from[found] <= earliest <= held_until[found]
-        place_of[operation] = held_until[found] + 1 if held else earliest
-        if place_of[operation] > len(order):
+        excluded = columns.a[operation]
+        held = excluded in held_from and held_from[excluded] <= earliest <= held_until[excluded]
+        slot_of[operation] = held_until[excluded] + 1 if held else earliest
+        if slot_of[operation] > len(order):
             raise InapplicableError
-    merged = list(_merged(order, sorted(differing, key=place_of.__getitem__), place_of))
+    merged = list(_merged(order, sorted(differing, key=slot_of.__getitem__), slot_of))
     latest_call = -1
     for operation in merged:
         if return_[operation] < latest_call:
@@ -231,12 +235,12 @@ def _with_differing(columns: RegisterColumns, order: list[int]) -> list[int]:
     return merged
 
 
-def _merged(order: list[int], extra: list[int], place_of: dict[int, int]) -> Iterator[int]:
+def _merged(order: list[int], extra: list[int], slot_of: dict[int, int]) -> Iterator[int]:
     following = iter(extra)
     operation = next(following, None)
-    for place in range(len(order) + 1):
-        while operation is not None and place_of[operation] == place:
+    for index in range(len(order) + 1):
+        while operation is not None and slot_of[operation] == index:
             yield operation
             operation = next(following, None)
-        if place < len(order):
-            yield order[place]
+        if index < len(order):
+            yield order[index]

@@ -1,1 +1,1 @@
-"""Engines for one model each, which decide in about linear time where they apply."""
+"""Engines for specific models. Most take about linear time where they apply."""

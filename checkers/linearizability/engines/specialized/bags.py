@@ -1,7 +1,7 @@
-"""A queue without an order whose values are enqueued once, decided in about linear time.
+"""Checks an unordered queue with unique values, in about linear time.
 
-Every dequeued value must have been enqueued. An answer that the queue is empty needs a gap between events at which no
-value has to be in the queue, if each value comes as late and leaves as early as it can.
+Every dequeued value must have been enqueued. An empty response needs a gap between events at which the queue is empty
+if each value arrives as late and leaves as early as possible. queue_items.py defines the terms.
 """
 
 from bisect import bisect_left
@@ -18,14 +18,14 @@ from .queues import placed
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """All operations in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if a value is enqueued twice, or in the queue at first.
+    Raise InapplicableError if a value is enqueued twice, or if the queue is not initially empty.
     """
-    found = placed(model, operations, in_order=False)
-    if isinstance(found, Conflict):
-        return found
-    items, empties, gaps = found
+    placement = placed(model, operations, in_order=False)
+    if isinstance(placement, Conflict):
+        return placement
+    items, empties, gaps = placement
     borders = sorted({*gaps})
     points = [*_points(items, borders)]
     points += [(gap, bisect_left(borders, gap), 2, empty) for empty, gap in zip(empties, gaps, strict=True)]
@@ -33,10 +33,10 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
 
 def _points(items: Iterable[Item], borders: Sequence[float]) -> Iterator[tuple[float, int, int, Operation]]:
-    """When each value comes and leaves: the gap, the stretch between gaps at which the queue is empty, and which."""
+    """Yield (gap, period, tie-breaker, operation) for each item's enqueue and dequeue."""
     for item in items:
         period = bisect_left(borders, item.came)
-        came = max(item.enqueue.call, borders[period - 1] if period else -inf)
-        yield came, period, 0, item.enqueue
+        enqueued_at = max(item.enqueue.call, borders[period - 1] if period else -inf)
+        yield enqueued_at, period, 0, item.enqueue
         if item.dequeue is not None:
-            yield max(came, item.dequeue.call), period, 1, item.dequeue
+            yield max(enqueued_at, item.dequeue.call), period, 1, item.dequeue

@@ -1,9 +1,11 @@
-"""A counter that goes in equal steps, decided in about linear time.
+"""Checks a counter whose updates (*steps*) all have the same size, in about linear time.
 
-The reads, ordered by their answers, leave slots before, between and after them. The answers give the number of steps in
-each slot. Real time confines each step to some of the slots, and the slots are filled in order, the most urgent steps
-first. With unequal steps this is a subset-sum problem (NP-hard). Then this engine finds only answers that are out of
-bounds, and unequal_step_counters.py searches.
+Sorting the reads by result leaves *slots* before, between and after them, and the results fix the number of steps in
+each slot. For example, with steps of 1, the slot between reads of 2 and 5 holds three steps. Real time restricts each
+step to a range of slots. The slots are filled in order, earliest deadline first.
+
+Unequal steps make this a subset-sum problem (NP-hard). This engine then detects only out-of-bounds reads, and
+unequal_step_counters.py does the search.
 """
 
 from bisect import bisect_left, bisect_right
@@ -23,9 +25,9 @@ from .group_order import by_call, call_of, end_of, first_disorder
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """The steps and the reads in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if the steps differ, one of them is 0, one answers the sum, or the counter is set.
+    Raise InapplicableError if the steps differ or are 0, if a step returns the new value, or if the counter is set.
     """
     initial = cast("int", model.initial)
     parted = reads_and_steps(operations)
@@ -49,9 +51,9 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
 
 def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], list[Operation]] | Conflict:
-    """The reads that got a number, and the steps; or a read that got something else.
+    """Split the operations into completed reads and steps. Return a conflict if a read's result is not an integer.
 
-    Raises InapplicableError if the counter is set, or a step answers the sum.
+    Raise InapplicableError if the counter is set, or if a step returns the new value.
     """
     if any(each.f == "set" for each in operations):
         raise InapplicableError("the counter is overwritten")
@@ -66,16 +68,16 @@ def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], l
 
 
 def _fill(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequence[Operation]]]) -> Solution:
-    """The steps put between the reads; of these, groups of equal answers, each with the number of steps before it."""
+    """Assign the steps to slots. Each group is (number of steps before it, reads with the same result)."""
     disorder = first_disorder(reads for _, reads in groups)
     if disorder is not None:
         return Conflict("went back", disorder)
     windows = windows_of(steps, [reads for _, reads in groups])
     by_slot: list[list[tuple[float, int]]] = [[] for _ in range(len(groups) + 1)]
-    for place, (low, high) in enumerate(windows):
+    for i, (low, high) in enumerate(windows):
         if high < low:
-            return Conflict("lost increment", (steps[place], max(groups[int(high)][1], key=call_of)))
-        by_slot[low].append((high, place))
+            return Conflict("lost increment", (steps[i], max(groups[int(high)][1], key=call_of)))
+        by_slot[low].append((high, i))
     order: list[Operation] = []
     waiting: list[tuple[float, int]] = []
     filled = 0
@@ -87,15 +89,15 @@ def _fill(steps: Sequence[Operation], groups: Sequence[tuple[int, Sequence[Opera
         chosen = [heappop(waiting)[1] for _ in range(number - filled)]
         if waiting and waiting[0][0] <= slot:
             return Conflict("lost increment", (steps[waiting[0][1]], max(reads, key=call_of)))
-        order += by_call(steps[place] for place in chosen)
+        order += by_call(steps[i] for i in chosen)
         order += reads
         filled = number
-    rest = [place for _, place in waiting] + [place for _, place in by_slot[len(groups)]]
-    return (*order, *by_call(steps[place] for place in rest if steps[place].return_ is not None))
+    rest = [i for _, i in waiting] + [i for _, i in by_slot[len(groups)]]
+    return (*order, *by_call(steps[i] for i in rest if steps[i].return_ is not None))
 
 
 def windows_of(steps: Sequence[Operation], groups: Sequence[Sequence[Operation]]) -> list[tuple[int, float]]:
-    """First and last slot for each step: after all reads that had returned, before all that were called later."""
+    """Return each step's first and last slot: after all reads that precede it, and before all that follow it."""
     returned = sorted((end_of(read), group + 1) for group, reads in enumerate(groups) for read in reads)
     lowest = [0, *accumulate((slot for _, slot in returned), max)]
     called = sorted((read.call, group) for group, reads in enumerate(groups) for read in reads)
@@ -109,7 +111,7 @@ def windows_of(steps: Sequence[Operation], groups: Sequence[Sequence[Operation]]
 
 
 def _out_of_bounds(initial: int, reads: Sequence[Operation], steps: Sequence[Operation]) -> Conflict | None:
-    """A read that answered more, or less, than what could have happened by then adds up to."""
+    """Find a read outside the bounds set by the steps that must, and that may, have taken effect before it."""
     sizes = [(change(each), each) for each in steps]
     called = sorted((each.call, size) for size, each in sizes)
     returned = sorted((each.return_, size) for size, each in sizes if each.return_ is not None)

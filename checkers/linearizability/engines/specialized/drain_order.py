@@ -1,9 +1,10 @@
 """Narrows the intervals of values that left a queue in a known order, such as the values of one drain.
 
-A value that left before another value had been enqueued by then. In a FIFO queue the values were also enqueued in that
-order. The intervals shrink to these bounds. After that the engines can ignore the order, because an operation that must
-precede one value of a drain must also precede the later values. So the values fit if they are taken in their order
-wherever there is a choice.
+A value that left before another must have been enqueued before the other left. In a FIFO queue, they were also enqueued
+in that order. After narrowing the intervals to these bounds, an operation that must precede one value of a drain also
+precedes the later ones. The engines can then ignore the drain order, except to break ties.
+
+A dequeue's *turn* identifies its drain and its rank within that drain.
 """
 
 from bisect import bisect_left
@@ -23,21 +24,21 @@ from .queue_items import Item
 
 
 def plain(model: Model) -> tuple[object, Turns]:
-    """What the queue holds at first, and the turns of its dequeues, by their numbers."""
+    """Return the queue's initial contents, and the turns of its dequeues by operation index."""
     if isinstance(model.step, InTurn):
         return model.initial[0], model.step.turns  # type: ignore[index]  # it is a pair
     return model.initial, {}
 
 
 class Drain(Struct):
-    """The values that a drain got, in turn, and the place among the empty answers of its last one, if that is known."""
+    """The items of one drain, in order. `empty` is the index of its final response among the empty ones, if any."""
 
     items: list[Item]
     empty: int | None = None
 
 
 def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> list[Drain]:
-    """The drains, if there are any. The items are put in such an order that those of a drain are in turn."""
+    """Group the items by drain. Also sort `items` in place, so that each drain's items are in order."""
     if not turns:
         return []
 
@@ -46,20 +47,20 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
         return 0 if turn is None else turn.place
 
     items.sort(key=place)
-    found: dict[int, Drain] = {}
+    by_drain: dict[int, Drain] = {}
     for item in items:
         if item.dequeue is not None and place(item):
-            found.setdefault(turns[item.dequeue.index].drain, Drain([])).items.append(item)
+            by_drain.setdefault(turns[item.dequeue.index].drain, Drain([])).items.append(item)
     for number, empty in enumerate(empties):
         if empty.index in turns:
-            found.setdefault(turns[empty.index].drain, Drain([])).empty = number
-    return [*found.values()]
+            by_drain.setdefault(turns[empty.index].drain, Drain([])).empty = number
+    return [*by_drain.values()]
 
 
 def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool) -> Conflict | None:
-    """Let each value come and leave only when the others of its drain let it; or what is wrong.
+    """Narrow the intervals in place to respect each drain's order. Return a conflict if that is impossible.
 
-    `in_order`: values leave in the order in which they came.
+    `in_order` means that the queue is FIFO.
     """
     for drain in drains:
         latest: Item | None = None
@@ -67,8 +68,8 @@ def narrow(drains: Iterable[Drain], empties: list[Operation], *, in_order: bool)
             assert item.dequeue is not None, "it was drained"
             if latest is not None and latest.enqueue.call > item.enqueue.call:
                 if in_order and end_of(item.enqueue) < latest.enqueue.call:
-                    shown = item.enqueue, latest.enqueue, latest.dequeue, item.dequeue
-                    return Conflict("out of order", tuple(each for each in shown if each is not None))
+                    involved = item.enqueue, latest.enqueue, latest.dequeue, item.dequeue
+                    return Conflict("out of order", tuple(each for each in involved if each is not None))
             else:
                 latest = item
             item.dequeue = replace(item.dequeue, call=max(item.dequeue.call, latest.enqueue.call))
@@ -90,9 +91,9 @@ def _come_in_turn(items: Sequence[Item]) -> None:
 
 
 def settle(drains: Iterable[Drain], gaps: Sequence[float]) -> None:
-    """Let each value come before the queue was empty for the last time before its drain went on, or ended.
+    """Narrow enqueues so that no value falls into a later period than the rest of its drain, or than the drain's end.
 
-    `gaps` are those at which it was empty, one for each empty answer.
+    `gaps` has the gap chosen for each empty response.
     """
     borders = sorted({*gaps})
     for drain in drains:
@@ -104,7 +105,7 @@ def settle(drains: Iterable[Drain], gaps: Sequence[float]) -> None:
 
 
 def _returned_by(item: Item, end: float) -> float:
-    """Let the value come by then, and say by when it does."""
+    """Cap the return of the item's enqueue at `end`, and return the resulting position."""
     if end < end_of(item.enqueue):
         item.enqueue = replace(item.enqueue, return_=int(end))
     return end_of(item.enqueue)

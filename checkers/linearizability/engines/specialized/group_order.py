@@ -1,4 +1,4 @@
-"""Decides whether real time allows the order that the answers force on groups of operations."""
+"""Checks whether real time allows the order that responses force on groups of operations."""
 
 from collections.abc import Iterable, Sequence
 from math import inf
@@ -12,19 +12,19 @@ call_of = attrgetter("call")
 
 
 def end_of(operation: Operation) -> float:
-    """The position of the return; infinite if there is none."""
+    """Return the operation's return position, or infinity if it is pending."""
     return inf if operation.return_ is None else operation.return_
 
 
 def by_call(operations: Iterable[Operation]) -> list[Operation]:
-    """In the order of calls, which real time allows always."""
+    """Sort by call. This order always respects real time."""
     return sorted(operations, key=call_of)
 
 
 def first_disorder(layers: Iterable[Sequence[Operation]]) -> tuple[Operation, Operation] | None:
-    """The first operation that had returned before one of an earlier layer was called, and that one.
+    """Return the first pair (a, b) in which a returned before b was called, although b is in an earlier layer.
 
-    None if the layers one after another, each in the order of its calls, respect real time.
+    Return None if concatenating the layers, each in call order, respects real time.
     """
     latest: Operation | None = None
     for layer in layers:
@@ -38,10 +38,11 @@ def first_disorder(layers: Iterable[Sequence[Operation]]) -> tuple[Operation, Op
 
 
 class Block(Struct, frozen=True):
-    """Operations that belong together, in their order, nothing else between them.
+    """Operations that must be linearized contiguously, in this order.
 
-    The block is there from `first`, when the first of them returned (-1 if it is there from the beginning), to `last`,
-    when the last was called, all that time (forward); with first >= last, some moment between the two is enough.
+    `first` is their earliest return (-1 for the initial state's block), and `last` is their latest call. If first <
+    last, the block is *forward* and occupies that whole interval. Otherwise it is *backward*, and needs only one
+    instant between the two.
     """
 
     operations: tuple[Operation, ...]
@@ -50,7 +51,7 @@ class Block(Struct, frozen=True):
 
     @classmethod
     def of(cls, operations: Iterable[Operation], first: float = inf) -> "Block":
-        """The block of these operations, which is there from `first` on at the latest."""
+        """Create a block from ordered operations. It begins no later than `first`."""
         ordered = tuple(operations)
         return cls(ordered, min(first, min(map(end_of, ordered))), max(map(call_of, ordered)))
 
@@ -61,17 +62,17 @@ class Block(Struct, frozen=True):
 
 
 class Exclusion(Struct, frozen=True):
-    """Two blocks that had to be there at the same moment."""
+    """Two blocks that must occupy the same instant."""
 
     one: Block
     other: Block
 
 
 def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | Exclusion:
-    """All operations in order, block after block, or two blocks that exclude each other.
+    """Concatenate the blocks into a linearization, or return two blocks that conflict.
 
-    Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4: they exclude each other where two
-    forward blocks overlap, or a backward one lies inside a forward one.
+    Two forward blocks conflict if they overlap, and a backward block conflicts with a forward one that contains it. See
+    Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4.
     """
     order: list[Operation] = []
     later: list[Block] = []

@@ -17,9 +17,9 @@ from .group_order import by_call, end_of
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """The acquires with their releases in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if the lock is not free at first, or a process does two things at a time.
+    Raise InapplicableError if the lock is initially held, or if a process has concurrent operations.
     """
     if model.initial is not None:
         raise InapplicableError("the lock is initially held")
@@ -30,10 +30,10 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     for process, own in processes.items():
         if any(not before.precedes(after) for before, after in pairwise(own)):
             raise InapplicableError(f"process {process} has concurrent operations")
-        found = _periods(own)
-        if isinstance(found, Conflict):
-            return found
-        periods += found
+        own_periods = _periods(own)
+        if isinstance(own_periods, Conflict):
+            return own_periods
+        periods += own_periods
     periods.sort(key=lambda period: end_of(period[0]))
     for before, after in pairwise(periods):
         if len(before) == 1 or end_of(after[0]) < before[1].call:
@@ -42,7 +42,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
 
 
 def _periods(operations: Iterable[Operation]) -> list[tuple[Operation, ...]] | Conflict:
-    """Each acquire of one process with its release, where there is one."""
+    """Pair each acquire of one process with its release, if any. Return a conflict if they do not alternate."""
     periods: list[tuple[Operation, ...]] = []
     held: Operation | None = None
     for operation in operations:

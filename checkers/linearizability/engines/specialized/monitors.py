@@ -52,11 +52,11 @@ class Part(Struct, frozen=True):
 
 
 Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
-"""Returns a linearization, or a smaller part that has none. No operation may precede its push or follow its pop."""
+"""Returns a linearization, or a non-linearizable subset. No operation may precede its value's push or follow its pop.
+"""
 
 
 def stack(part: Part) -> list[Operation] | Part:
-    """The monitor for stacks."""
     timeline = _Timeline(part)
     if violation := timeline.place_empties():
         return violation
@@ -120,11 +120,10 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
 
 
 def queue(part: Part) -> list[Operation] | Part:
-    """The monitor for queues."""
     timeline = _Timeline(part)
     if violation := timeline.place_empties():
         return violation
-    left = set(timeline.lives)
+    remaining = set(timeline.lives)
     seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
     by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
     by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
@@ -133,19 +132,19 @@ def queue(part: Part) -> list[Operation] | Part:
     order = []
 
     def most_urgent(lives: list[_Life]) -> list[_Life]:
-        """The last two of the values that are left, or the only one."""
-        found: list[_Life] = []
-        while lives and len(found) < 2:
-            found += left & {lives.pop()}
-        lives += reversed(found)
-        return found
+        """Return up to two remaining values from the end of the list, discarding removed values on the way."""
+        urgent: list[_Life] = []
+        while lives and len(urgent) < 2:
+            urgent += remaining & {lives.pop()}
+        lives += reversed(urgent)
+        return urgent
 
-    while left:
+    while remaining:
         (arriving, *_), (front, *second) = most_urgent(by_arrival), most_urgent(by_sight)
         while by_call and by_call[-1].pushed_from <= arriving.pushed_by:
             life = by_call.pop()
             heappush(arrived, (life.stays_until, len(by_call), life))
-        while (leaving := arrived[0][-1]) not in left:
+        while (leaving := arrived[0][-1]) not in remaining:
             heappop(arrived)
         if leaving.stays_until <= seen_by[front]:
             order.append(leaving)
@@ -153,7 +152,7 @@ def queue(part: Part) -> list[Operation] | Part:
             order.append(front)
         else:
             return _part(dict.fromkeys((arriving, front, *second)))
-        left.remove(order[-1])
+        remaining.remove(order[-1])
     timeline.place_in_line(order)
     return timeline.order()
 
@@ -163,7 +162,7 @@ _Window: TypeAlias = tuple[int, int]
 
 
 class _Life(Struct, eq=False, gc=False):
-    """The moments of one value. If nobody pops it, it stays until the end."""
+    """The lifetime of one value, in moments. A value that is never popped stays until the end."""
 
     element: Element
     pushed_from: int
@@ -219,7 +218,7 @@ class _Timeline:
         return None
 
     def free_moments(self, life: _Life) -> tuple[list[int], int]:
-        """The latest free moment for each peek, and the earliest one for the pop."""
+        """Return the latest free moment for each peek, and the earliest one for the pop."""
         pop = self.coverage.free.find(1, life.stays_until)
         return [self.coverage.free.rfind(1, 0, min(last, pop) + 1) for _, last in life.peeks], pop
 
@@ -244,7 +243,7 @@ class _Timeline:
                 self._placed.append((moment, 1 if moment == start else -1, operation))
 
     def order(self) -> list[Operation]:
-        """The linearization. Only pops that timed out can be at the end, where they are not needed."""
+        """Return the linearization. Only timed-out pops can be in the final moment, and they are omitted."""
         self._placed.sort(key=itemgetter(1))
         self._placed.sort(key=itemgetter(0))
         return [operation for moment, _, operation in self._placed if moment < self.end]
@@ -280,14 +279,14 @@ class _Blockers:
 
 
 def _deadlock(blocked: dict[_Life, _Window]) -> Part:
-    """A few values that keep each other from the bottom: the first, its blockers, their blockers, and so on."""
-    blockers, found = _Blockers(blocked), dict[_Life, None]()
+    """Return values that block each other from the stack's bottom: the first value and its transitive blockers."""
+    blockers, reached = _Blockers(blocked), dict[_Life, None]()
     work = [next(iter(blocked))]
     while work:
-        if (life := work.pop()) not in found:
-            found[life] = None
+        if (life := work.pop()) not in reached:
+            reached[life] = None
             work += blockers.of(blocked[life], life)
-    return _part(found)
+    return _part(reached)
 
 
 def _part(lives: Iterable[_Life], *empties: Operation) -> Part:

@@ -1,4 +1,9 @@
-"""Pairs the enqueue and the dequeue of each value of a queue."""
+"""Pairs the enqueue and the dequeue of each value of a queue.
+
+An *empty response* is a dequeue that found the queue empty. A *gap* is the time between two consecutive events, and is
+identified by the earlier one's position. The gaps chosen for empty responses are *borders*, which divide the history
+into *periods*.
+"""
 
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
@@ -12,33 +17,33 @@ from splitbrain.histories.operation import Operation
 from .group_order import end_of
 
 LATE = 2.0**60
-"""Stands for the return of a dequeue that took effect and never returned: after all events, but not never."""
+"""The return position of a pending dequeue that took effect. It is after all events, but finite."""
 
 
 class Item(Struct):
-    """A value: who put it in, and who got it out, if anybody."""
+    """The enqueue of one value, and its dequeue, if any."""
 
     enqueue: Operation
     dequeue: Operation | None = None
 
     @property
     def came(self) -> float:
-        """The position before which it was put in."""
+        """The position by which the value was certainly enqueued."""
         return min(end_of(self.enqueue), self.left)
 
     @property
     def leaves(self) -> float:
-        """The position from which on it may be got out."""
+        """The earliest position at which the value can be dequeued."""
         return inf if self.dequeue is None else self.dequeue.call
 
     @property
     def left(self) -> float:
-        """The position before which it was got out."""
+        """The position by which the value was certainly dequeued."""
         return inf if self.dequeue is None else min(LATE, end_of(self.dequeue))
 
 
 class Occupied:
-    """The gaps at which some value has to be in the queue. A gap has the position of the event before it."""
+    """The gaps at which the queue is certainly not empty."""
 
     def __init__(self, items: Iterable[Item]) -> None:
         self._starts: list[float] = []
@@ -51,47 +56,46 @@ class Occupied:
                 self._ends.append(end)
 
     def first_free(self, gap: float) -> float:
-        """The first gap from this one on at which the queue may be empty."""
-        place = bisect_right(self._starts, gap) - 1
-        return max(gap, self._ends[place]) if place >= 0 else gap
+        """Return the first gap at or after `gap` at which the queue may be empty."""
+        i = bisect_right(self._starts, gap) - 1
+        return max(gap, self._ends[i]) if i >= 0 else gap
 
     def ends(self, low: float, high: float) -> Sequence[float]:
-        """The gaps between these two at which the queue may become empty."""
+        """Return the gaps in (low, high] at which the queue may become empty."""
         return self._ends[bisect_right(self._ends, low) : bisect_right(self._ends, high)]
 
 
 def assign(
     items: Iterable[Item], pending: Sequence[Operation], empties: Sequence[Operation], *, in_order: bool = True
 ) -> None:
-    """Give pending dequeues to values that nobody got and that stand in the way, if there is a way to do it.
+    """Assign pending dequeues to values that no client received, but that must have left the queue.
 
-    A value that was put in before one that somebody got has to have left before that one did, and before a gap at which
-    the queue was found empty if it was in by then: so a dequeue of it has to have been called by some deadline. Which
-    gap an empty answer takes, of those possible, can be decided for each by itself: a later gap only asks for more
-    values to be gone by then, and for none to be gone sooner. Where values do not leave `in_order`, only gaps matter.
+    Such a value has a deadline by which its dequeue must be called. It must leave before any received value that was
+    enqueued after it (only if `in_order`), and before any later empty response. The gap of each empty response can be
+    chosen independently: a later gap requires more values to have left, but none to leave sooner.
     """
     calls = sorted(each.call for each in pending)
-    got = [item for item in items if item.dequeue is not None]
+    received = [item for item in items if item.dequeue is not None]
     stuck = sorted((item for item in items if item.dequeue is None), key=lambda item: item.came)[: len(calls) + 1]
-    overtaken = sorted((item.enqueue.call, item.left) for item in got) if in_order else []
+    overtaken = sorted((item.enqueue.call, item.left) for item in received) if in_order else []
     enqueued = [call for call, _ in overtaken]
     soonest = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
     deadlines = [soonest[bisect_right(enqueued, item.came)] for item in stuck]
-    occupied = Occupied(got)
+    occupied = Occupied(received)
     chosen = [gap for gap in (_gap(empty, occupied, stuck, deadlines, calls) for empty in empties) if gap is not None]
     for gap in sorted(chosen, reverse=True):
-        for place, item in enumerate(stuck):
+        for i, item in enumerate(stuck):
             if item.came <= gap:
-                deadlines[place] = min(deadlines[place], gap)
-    by_deadline = sorted((place for place in range(len(stuck)) if deadlines[place] < inf), key=deadlines.__getitem__)
-    for place, dequeue in zip(by_deadline, sorted(pending, key=lambda each: each.call), strict=False):
-        stuck[place].dequeue = dequeue
+                deadlines[i] = min(deadlines[i], gap)
+    by_deadline = sorted((i for i in range(len(stuck)) if deadlines[i] < inf), key=deadlines.__getitem__)
+    for i, dequeue in zip(by_deadline, sorted(pending, key=lambda each: each.call), strict=False):
+        stuck[i].dequeue = dequeue
 
 
 def _gap(
     empty: Operation, occupied: Occupied, stuck: Sequence[Item], deadlines: Sequence[float], calls: Sequence[int]
 ) -> float | None:
-    """A gap at which the queue may be empty, given enough pending dequeues; the positions of their calls are given."""
+    """Return the first feasible gap for an empty response, or None. `calls` are the calls of the pending dequeues."""
     end = end_of(empty)
     inside = calls[bisect_right(calls, empty.call) : bisect_right(calls, end)]
     for gap in sorted({empty.call, *occupied.ends(empty.call, end), *inside}):

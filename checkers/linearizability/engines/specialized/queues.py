@@ -1,8 +1,8 @@
-"""A queue whose values are enqueued once, decided in about linear time, pending dequeues and empty answers included.
+"""Checks a FIFO queue with unique values in about linear time, including pending dequeues and empty responses.
 
-Henzinger, Sezgin & Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013): values have to leave in the order
-in which they came, as far as real time says what that is; what is never dequeued leaves after all others. An answer
-that the queue is empty needs a gap between events at which no value has to be in it.
+This follows Henzinger, Sezgin & Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013). Values must leave in
+their real-time enqueue order, and a value that is never dequeued counts as leaving last. An empty response needs a gap
+at which no value is certainly in the queue. queue_items.py defines the terms.
 """
 
 from bisect import bisect_left
@@ -26,22 +26,22 @@ from .queue_items import Item, Occupied, assign
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """All operations in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if a value is enqueued twice, or in the queue at first.
+    Raise InapplicableError if a value is enqueued twice, or if the queue is not initially empty.
     """
-    found = placed(model, operations, in_order=True)
-    return found if isinstance(found, Conflict) else _order(*found)
+    placement = placed(model, operations, in_order=True)
+    return placement if isinstance(placement, Conflict) else _order(*placement)
 
 
 Placed: TypeAlias = tuple[Sequence[Item], Sequence[Operation], Sequence[float]]
-"""The values, the dequeues that found the queue empty, and the gap between events at which each of them did."""
+"""The items, the empty responses, and the gap chosen for each empty response."""
 
 
 def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> Placed | Conflict:
-    """When values have to come and leave, and when the queue is empty, of one that is `in_order` or not; or a conflict.
+    """Pair enqueues with dequeues and choose a gap for each empty response, or return a conflict.
 
-    Raises InapplicableError as `decide` does.
+    `in_order` means that the queue is FIFO. Raise InapplicableError as `decide` does.
     """
     initial, turns = plain(model)
     if initial != ():
@@ -71,7 +71,7 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
 
 
 class Contents(Struct):
-    """Values that were in the queue (enqueued for certain, or got), dequeues that found it empty, and pending ones."""
+    """The items that were certainly enqueued, the empty responses, and the pending dequeues."""
 
     items: list[Item] = []
     empties: list[Operation] = []
@@ -112,78 +112,76 @@ def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
 
 
 def _overtaking(items: Sequence[Item]) -> Conflict | None:
-    """A value that was dequeued too late, or never, seen from one that was enqueued later."""
+    """Find a FIFO violation: a value that was still in the queue when a later value had been dequeued."""
     waiting = sorted(items, key=lambda item: item.came, reverse=True)
     last: Item | None = None
     for item in sorted(items, key=lambda item: item.enqueue.call):
         while waiting and waiting[-1].came < item.enqueue.call:
-            came = waiting.pop()
-            if last is None or came.leaves > last.leaves:
-                last = came
+            earlier = waiting.pop()
+            if last is None or earlier.leaves > last.leaves:
+                last = earlier
         if last is not None and item.dequeue is not None and item.left < last.leaves:
-            shown = last.enqueue, item.enqueue, item.dequeue
+            involved = last.enqueue, item.enqueue, item.dequeue
             if last.dequeue is None:
-                return Conflict("lost element", shown)
-            return Conflict("out of order", (*shown, last.dequeue))
+                return Conflict("lost element", involved)
+            return Conflict("out of order", (*involved, last.dequeue))
     return None
 
 
 def false_empty(items: Sequence[Item], empty: Operation) -> Conflict:
-    """Values of which one or another was in the queue all the time that the dequeue took that found it empty."""
-    shown: list[Operation] = [empty]
+    """Explain an impossible empty response with values whose stays in the queue cover its whole interval."""
+    involved: list[Operation] = [empty]
     name = "found empty, yet was not"
     gap: float = empty.call
     while gap < end_of(empty):
         cover = max((item for item in items if item.came <= gap), key=lambda item: item.leaves)
-        shown.append(cover.enqueue)
+        involved.append(cover.enqueue)
         if cover.dequeue is None:
             name = "lost element"
         else:
-            shown.append(cover.dequeue)
+            involved.append(cover.dequeue)
         gap = cover.leaves
-    return Conflict(name, tuple(shown))
+    return Conflict(name, tuple(involved))
 
 
 def _order(items: Sequence[Item], empties: Sequence[Operation], gaps: Sequence[float]) -> tuple[Operation, ...]:
-    """A linearization: each operation at the first gap that it may have, values that must be gone by a gap before it.
-
-    With that gap, there is a period for each stretch between the gaps at which the queue is empty.
-    """
+    """Build a linearization by putting each operation at its earliest possible gap within its item's period."""
     borders = sorted({*gaps})
     points: list[tuple[float, int, int, int, Operation]] = []
-    came = left = -inf
-    for place, item in enumerate(_queued(items, borders)):
+    enqueued_at = dequeued_at = -inf
+    for rank, item in enumerate(_queued(items, borders)):
         period = bisect_left(borders, item.came)
-        came = max(came, item.enqueue.call, borders[period - 1] if period else -inf)
-        points.append((came, period, 0, place, item.enqueue))
+        enqueued_at = max(enqueued_at, item.enqueue.call, borders[period - 1] if period else -inf)
+        points.append((enqueued_at, period, 0, rank, item.enqueue))
         if item.dequeue is not None:
-            left = max(left, came, item.dequeue.call)
-            points.append((left, period, 1, place, item.dequeue))
+            dequeued_at = max(dequeued_at, enqueued_at, item.dequeue.call)
+            points.append((dequeued_at, period, 1, rank, item.dequeue))
     for empty, gap in zip(empties, gaps, strict=True):
         points.append((gap, bisect_left(borders, gap), 2, empty.call, empty))
     return tuple(point[-1] for point in sorted(points, key=lambda point: point[:-1]))
 
 
 def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
-    """The values in the order of the queue.
+    """Yield the items in queue order.
 
-    Next is one that no other had to come before, nor to leave before; of those the one that has to be gone by the first
-    border. There always is one: both relations are interval orders, so that a circle would contain one of two values.
+    An item is ready if no remaining item must be enqueued or dequeued before it. The ready item with the earliest
+    period goes next. One is always ready: both relations are interval orders, so any cycle would imply a cycle of two
+    items, which `_overtaking` has ruled out.
     """
-    places = range(len(items))
+    indices = range(len(items))
     came, left = [item.came for item in items], [item.left for item in items]
-    to_come = sorted(places, key=lambda place: items[place].enqueue.call, reverse=True)
-    to_leave = sorted(places, key=lambda place: items[place].leaves, reverse=True)
-    by_came, by_left = (sorted(places, key=key.__getitem__, reverse=True) for key in (came, left))
+    to_come = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
+    to_leave = sorted(indices, key=lambda i: items[i].leaves, reverse=True)
+    by_came, by_left = (sorted(indices, key=key.__getitem__, reverse=True) for key in (came, left))
     votes, taken = bytearray(len(items)), bytearray(len(items))
     ready: list[tuple[int, int]] = []
 
-    def vote(place: int) -> None:
-        votes[place] += 1
-        if votes[place] == 2:
-            heappush(ready, (bisect_left(borders, came[place]), place))
+    def vote(i: int) -> None:
+        votes[i] += 1
+        if votes[i] == 2:
+            heappush(ready, (bisect_left(borders, came[i]), i))
 
-    for _ in places:
+    for _ in indices:
         while taken[by_came[-1]]:
             by_came.pop()
         while taken[by_left[-1]]:
@@ -192,6 +190,6 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
             vote(to_come.pop())
         while to_leave and items[to_leave[-1]].leaves <= left[by_left[-1]]:
             vote(to_leave.pop())
-        _, place = heappop(ready)
-        taken[place] = 1
-        yield items[place]
+        _, i = heappop(ready)
+        taken[i] = 1
+        yield items[i]

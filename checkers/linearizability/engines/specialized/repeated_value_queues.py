@@ -1,8 +1,8 @@
-"""Decides queues with repeated values, by the rule that the n-th value to come is the n-th to leave.
+"""Checks FIFO queues with repeated values, using the rule that the n-th value enqueued is the n-th dequeued.
 
-The search never guesses the contents of the queue. It takes one position after the other, and chooses an enqueue and a
-dequeue for it. Its state is the set of used operations, and the earliest times at which the last ones took effect.
-Other searches follow every possible order of the enqueues, long before a dequeue shows the right one.
+The search never guesses the queue's contents. For each rank n in turn, it chooses a matching enqueue and dequeue. Its
+state is the set of used operations, and the earliest times at which the last pair can take effect. A general search
+would instead try every order of the enqueues, long before a dequeue reveals the right one.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
@@ -21,22 +21,22 @@ from .group_order import end_of
 from .used_operations import Used
 
 ANYTHING: Final = object()
-"""What a dequeue got that never returned."""
+"""The value of a pending dequeue, which matches any enqueue."""
 
 OF_A_PLACE: Final = 600
-"""How many bytes a place of the search takes, about."""
+"""Approximate bytes per search state."""
 
 
 def decide(problem: Problem, limits: Limits) -> EngineResult:
-    """The engine: see `search`."""
+    """Run `search` as an engine."""
     return result_of_order(*search(problem.model, problem.operations, limits))
 
 
 def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tuple[tuple[Operation, ...] | None, int]:
-    """The operations of a queue in order, None if no order explains them; and how many places of the search were seen.
+    """Return a linearization, or None if there is none, and the number of search states visited.
 
-    Raises InapplicableError if the queue is not empty at first, nil is in it, or somebody got an unknown value in time;
-    LimitReachedError at a limit.
+    Raise InapplicableError if the queue is not initially empty, has peeks or nil values, or if a dequeue returned with
+    an unknown value. Raise LimitReachedError at a limit.
     """
     initial, turns = plain(model)
     if initial != ():
@@ -49,13 +49,13 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     dequeues = [each for each in operations if each.f == "dequeue"]
     if any(each.outcome != "ok" and each.return_ is not None for each in dequeues):
         raise InapplicableError("a dequeue took an unknown value")
-    found = _Search(
+    pairing = _Search(
         _Side(enqueues),
         _Side([(each, _got(each)) for each in dequeues if each.outcome != "ok" or each.output is not None], turns),
         sorted((each for each in dequeues if each.outcome == "ok" and each.output is None), key=end_of),
         limits,
     )
-    return found.order(), len(found.seen)
+    return pairing.order(), len(pairing.seen)
 
 
 def _got(dequeue: Operation) -> Hashable:
@@ -63,9 +63,9 @@ def _got(dequeue: Operation) -> Hashable:
 
 
 class _Side:
-    """The enqueues, or the dequeues, in the order of their calls: when each may take effect, and its value.
+    """Either all enqueues or all dequeues, in call order, with their intervals and values.
 
-    Those with a turn come after those of the same drain that have an earlier one.
+    The dequeues of one drain must be used in the order of their turns (drain_order.py).
     """
 
     def __init__(self, pairs: list[tuple[Operation, Hashable]], turns: Turns | None = None) -> None:
@@ -77,48 +77,52 @@ class _Side:
         self._next: dict[Used, tuple[list[int], float]] = {}
         self._turns = turns or {}
         drains: dict[int, list[tuple[int, int]]] = {}
-        for place, operation in enumerate(self.operations):
+        for i, operation in enumerate(self.operations):
             if (turn := self._turns.get(operation.index)) is not None:
-                drains.setdefault(turn.drain, []).append((turn.place, place))
-        self._in_turn = {drain: [place for _, place in sorted(places)] for drain, places in drains.items()}
+                drains.setdefault(turn.drain, []).append((turn.place, i))
+        self._in_turn = {drain: [i for _, i in sorted(members)] for drain, members in drains.items()}
 
     def is_next(self, operation: Operation, used: Used) -> bool:
-        """Whether all that has an earlier turn in the same drain is used."""
+        """Return whether all earlier operations of the same drain are used."""
         turn = self._turns.get(operation.index)
         if turn is None:
             return True
-        places = self._in_turn.get(turn.drain, ())
-        return all(place in used for place in places if self._turns[self.operations[place].index].place < turn.place)
+        members = self._in_turn.get(turn.drain, ())
+        return all(i in used for i in members if self._turns[self.operations[i].index].place < turn.place)
 
     def next(self, used: Used) -> tuple[list[int], float]:
-        """The operations that may come next, the most urgent first, and when the first that is left returns.
+        """Return the operations that may come next, earliest return first, and the earliest return of any unused one.
 
-        Of two with the same value, one that was called and returned before the other is taken first: if an order begins
-        with the latter, they can change places, unless that has a turn.
+        Skip an operation if another with the same value was called and returned no later, because the two can be
+        swapped. This does not apply to an operation of a drain.
         """
         known = self._next.get(used)
         if known is not None:
             return known
         deadline = inf
-        found: list[int] = []
-        for place in range(used.first, len(self.calls)):
-            if self.calls[place] >= deadline:
+        candidates: list[int] = []
+        for i in range(used.first, len(self.calls)):
+            if self.calls[i] >= deadline:
                 break
-            if place not in used:
-                end, value, operation = self.ends[place], self.values[place], self.operations[place]
+            if i not in used:
+                end, value, operation = self.ends[i], self.values[i], self.operations[i]
                 if operation.index in self._turns:
                     if self.is_next(operation, used):
-                        found.append(place)
-                elif all(self.values[each] != value or self.ends[each] > end for each in found):
-                    found.append(place)
+                        candidates.append(i)
+                elif all(self.values[each] != value or self.ends[each] > end for each in candidates):
+                    candidates.append(i)
                 deadline = min(deadline, end)
-        found = [place for place in found if self.calls[place] < deadline]
-        self._next[used] = sorted(found, key=self.ends.__getitem__), deadline
+        candidates = [i for i in candidates if self.calls[i] < deadline]
+        self._next[used] = sorted(candidates, key=self.ends.__getitem__), deadline
         return self._next[used]
 
 
 class _Place(NamedTuple):
-    """How far a search has come: as many values have left as have come, the last ones at these positions."""
+    """A search state. `empties` counts the used empty responses.
+
+    Equally many enqueues and dequeues are used. The next ones cannot take effect before `came` and `left`,
+    respectively.
+    """
 
     enqueues: Used
     dequeues: Used
@@ -132,10 +136,7 @@ _Done = tuple[tuple[int, Operation], ...]
 
 
 class _Search:
-    """Looks for a way to pair enqueues with dequeues, depth first.
-
-    `empties` are the dequeues that found nothing, in the order of their returns.
-    """
+    """Pairs enqueues with dequeues by depth-first search. `empties` are the empty responses, in return order."""
 
     def __init__(self, enqueues: _Side, dequeues: _Side, empties: Sequence[Operation], limits: Limits) -> None:
         self._enqueues = enqueues
@@ -147,67 +148,67 @@ class _Search:
         self.seen: set[_Place] = set()
 
     def order(self) -> tuple[Operation, ...] | None:
-        """All operations in order, but for pending ones that need not have happened; None if there is no order."""
+        """Return a linearization without unneeded pending operations, or None if there is none."""
         start = _Place(Used(0, 0), Used(0, 0), 0, -1, -1)
         path: list[_Done] = [()]
-        ways = [self._moves(start)]
-        while ways:
-            if (move := next(ways[-1], None)) is None:
-                ways.pop()
+        stack = [self._moves(start)]
+        while stack:
+            if (move := next(stack[-1], None)) is None:
+                stack.pop()
                 path.pop()
                 continue
-            place, done = move
-            if place is None:
+            state, done = move
+            if state is None:
                 whole = [each for part in (*path, done) for each in part]
                 return tuple(operation for _, operation in sorted(whole, key=lambda each: each[0]))
-            if place not in self.seen:
+            if state not in self.seen:
                 self._meter.tick()
                 if len(self.seen) == self._most:
                     raise LimitReachedError(StopReason.CONFIGURATIONS)
-                self.seen.add(place)
+                self.seen.add(state)
                 path.append(done)
-                ways.append(self._moves(place))
+                stack.append(self._moves(state))
         return None
 
-    def _moves(self, place: _Place) -> Iterator[tuple[_Place | None, _Done]]:
-        """Where the next value may lead, and what is done by then. None is the end."""
+    def _moves(self, state: _Place) -> Iterator[tuple[_Place | None, _Done]]:
+        """Yield each successor state with the operations that it linearizes. A state of None means success."""
         come, leave = self._enqueues, self._dequeues
-        enqueues, latest = come.next(place.enqueues)
-        dequeues, soonest = leave.next(place.dequeues)
-        for empties, since, found in self._gaps(place, latest):
+        enqueues, latest = come.next(state.enqueues)
+        dequeues, soonest = leave.next(state.dequeues)
+        for empties, since, empty_points in self._gaps(state, latest):
             if empties == len(self._empties):
                 if soonest == inf:
-                    yield None, (*found, *self._rest(place.enqueues, since))
+                    yield None, (*empty_points, *self._rest(state.enqueues, since))
                 until = soonest
-            else:  # who found the queue empty returns some time
+            else:  # The next empty response's return is a deadline too.
                 until = min(soonest, end_of(self._empties[empties]))
             for enqueue in enqueues:
                 value, came = come.values[enqueue], max(since, come.calls[enqueue])
                 for dequeue in dequeues:
-                    left = max(place.left, came, leave.calls[dequeue])
+                    left = max(state.left, came, leave.calls[dequeue])
                     if leave.values[dequeue] in (value, ANYTHING) and came < latest and left < until:
-                        used = place.enqueues.and_(enqueue), place.dequeues.and_(dequeue)
+                        used = state.enqueues.and_(enqueue), state.dequeues.and_(dequeue)
                         pair = (came, come.operations[enqueue]), (left, leave.operations[dequeue])
-                        yield _Place(*used, empties, came, left), (*found, *pair)
+                        yield _Place(*used, empties, came, left), (*empty_points, *pair)
 
-    def _gaps(self, place: _Place, latest: float) -> Iterator[tuple[int, int, _Done]]:
-        """How many dequeues may have found the queue empty by now, and from where on the next value may come then.
+    def _gaps(self, state: _Place, latest: float) -> Iterator[tuple[int, int, _Done]]:
+        """Yield each choice of empty responses before the next pair: (total used, earliest enqueue, their points).
 
-        They are taken in the order of their returns: it can only help to take one first that returned before another.
+        They are used in return order, because taking the one with the earlier return first never hurts.
         """
-        yield place.empties, place.came, ()
-        came, found = place.came, list[tuple[int, Operation]]()
-        for number in range(place.empties, len(self._empties)):
+        yield state.empties, state.came, ()
+        came, points = state.came, list[tuple[int, Operation]]()
+        for number in range(state.empties, len(self._empties)):
             empty = self._empties[number]
-            point = max(empty.call, place.left)
-            if not point < min(end_of(empty), latest) or not self._dequeues.is_next(empty, place.dequeues):
+            point = max(empty.call, state.left)
+            if not point < min(end_of(empty), latest) or not self._dequeues.is_next(empty, state.dequeues):
                 return
             came = max(came, point)
-            found.append((point, empty))
-            yield number + 1, came, tuple(found)
+            points.append((point, empty))
+            yield number + 1, came, tuple(points)
 
     def _rest(self, used: Used, came: int) -> _Done:
-        """The enqueues that are left, whose values nobody got."""
+        """Linearize the remaining completed enqueues, whose values are never dequeued."""
         side = self._enqueues
-        left = [place for place in range(used.first, len(side.calls)) if place not in used]
-        return tuple((max(came, side.calls[place]), side.operations[place]) for place in left if side.ends[place] < inf)
+        unused = [i for i in range(used.first, len(side.calls)) if i not in used]
+        return tuple((max(came, side.calls[i]), side.operations[i]) for i in unused if side.ends[i] < inf)

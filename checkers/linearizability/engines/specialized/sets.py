@@ -1,7 +1,7 @@
-"""A set that only grows, read as a whole: decided in time linear in the size of all that was read.
+"""Checks a grow-only set whose reads return all elements, in time linear in the total size of the reads.
 
-The sets that were read, by size, each have to hold those before; so they and the elements in which they differ form
-layers in a forced order. The history is linearizable exactly if real time allows that order.
+Sorted by size, each read result must contain the previous one. The reads and the adds between them therefore form
+layers in a forced order. The history is linearizable if and only if real time allows that order.
 """
 
 from collections import Counter
@@ -20,28 +20,28 @@ from .group_order import by_call, first_disorder
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """The adds and the reads in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if an element is added twice, or there from the beginning.
+    Raise InapplicableError if an element is added twice, or if the set is not initially empty.
     """
     solution = _decide(model, operations)
     return replace(solution, elements=_shown(solution, operations)) if isinstance(solution, Conflict) else solution
 
 
 def _shown(conflict: Conflict, operations: Sequence[Operation]) -> tuple[Value, ...]:
-    """The elements that the conflict is about: those added in it, and of those read what tells the reads apart."""
+    """Return the elements that the conflict adds, and examples of unexpected or differing elements in its reads."""
     added = {canonical(each.input) for each in operations if each.f == "add"}
-    shown = {canonical(each.input): each.input for each in conflict.operations if each.f == "add"}
+    selected = {canonical(each.input): each.input for each in conflict.operations if each.f == "add"}
     reads = [each.output for each in conflict.operations if isinstance(each.output, tuple)]
-    for found in reads:
-        counts = Counter(map(canonical, found))
-        strange = (each for each in found if canonical(each) not in added or counts[canonical(each)] > 1)
-        others = [{*map(canonical, other)} for other in reads if other is not found]
-        different = (each for each in found if any(canonical(each) not in other for other in others))
-        for element in (next(strange, None), next(different, None)):
+    for output in reads:
+        counts = Counter(map(canonical, output))
+        unexpected = (each for each in output if canonical(each) not in added or counts[canonical(each)] > 1)
+        others = [{*map(canonical, other)} for other in reads if other is not output]
+        different = (each for each in output if any(canonical(each) not in other for other in others))
+        for element in (next(unexpected, None), next(different, None)):
             if element is not None:
-                shown.setdefault(canonical(element), element)
-    return tuple(shown.values())
+                selected.setdefault(canonical(element), element)
+    return tuple(selected.values())
 
 
 def _decide(model: Model, operations: Sequence[Operation]) -> Solution:
@@ -57,18 +57,18 @@ def _decide(model: Model, operations: Sequence[Operation]) -> Solution:
             adds[element] = operation
     for operation in operations:
         if operation.f == "read" and operation.return_ is not None:
-            found = operation.output
-            if not isinstance(found, tuple):
+            output = operation.output
+            if not isinstance(output, tuple):
                 return Conflict("not a set", (operation,))
-            elements = _elements(found)
-            if len(elements) < len(found):
+            elements = _elements(output)
+            if len(elements) < len(output):
                 return Conflict("element there twice", (operation,))
             reads.setdefault(elements, []).append(operation)
     return _order(adds, {elements: by_call(reads[elements]) for elements in sorted(reads, key=len)})
 
 
 def _order(adds: Mapping[Hashable, Operation], reads: Mapping[frozenset[Hashable], Sequence[Operation]]) -> Solution:
-    """A linearization, given the sets that were read, the smallest first, each with its reads."""
+    """Return a linearization or a conflict. `reads` groups the reads by result, smallest set first."""
     layers: list[Sequence[Operation]] = []
     unread, smaller = dict(adds), frozenset[Hashable]()
     for elements, readers in reads.items():
@@ -89,9 +89,9 @@ def _order(adds: Mapping[Hashable, Operation], reads: Mapping[frozenset[Hashable
     return tuple(operation for layer in layers for operation in layer)
 
 
-def _elements(found: tuple[Value, ...]) -> frozenset[Hashable]:
-    """As `elements_of`, quicker where all are integers or strings, which stand for themselves."""
-    return frozenset(found) if {*map(type, found)} <= {int, str} else elements_of(found)
+def _elements(output: tuple[Value, ...]) -> frozenset[Hashable]:
+    """Like `elements_of`, with a fast path for integers and strings, which are already canonical."""
+    return frozenset(output) if {*map(type, output)} <= {int, str} else elements_of(output)
 
 
 def _of(read: Operation) -> frozenset[Hashable]:
@@ -105,13 +105,13 @@ def _disagreement(
     one: Operation,
     other: Operation,
 ) -> Conflict:
-    """What is wrong with two reads of which neither holds all that the other holds."""
+    """Classify the conflict between two reads of which neither contains the other."""
     if other.precedes(one):
         one, other = other, one
     missing = _of(one) - _of(other)
-    nobodys = [read for read in (one, other) if not _of(read) <= adds.keys()]
-    if nobodys:
-        return Conflict("element nobody added", (nobodys[0],))
+    with_unknown_elements = [read for read in (one, other) if not _of(read) <= adds.keys()]
+    if with_unknown_elements:
+        return Conflict("element nobody added", (with_unknown_elements[0],))
     added = min((adds[element] for element in missing), key=lambda add: add.call)
     if not one.precedes(other) and not added.precedes(other):
         return Conflict("reads disagree", (one, other))
@@ -119,7 +119,7 @@ def _disagreement(
 
 
 def _missing(reads: Mapping[frozenset[Hashable], Sequence[Operation]], add: Operation, read: Operation) -> str:
-    """What to call it that the read does not hold the element."""
+    """Name the anomaly of a read that lacks the added element, depending on whether a later read contains it."""
     element = canonical(add.input)
     seen = any(element in elements for elements, readers in reads.items() if readers[-1].call > read.call)
     return "stale read" if seen else "lost element"
@@ -131,7 +131,7 @@ def _disorder(
     late: Operation,
     early: Operation,
 ) -> Conflict:
-    """What is wrong with an operation that returned before one was called that must have come first."""
+    """Classify the conflict in which `late` returned before the call of `early`, which must be linearized first."""
     if early.f == "read":
         if late.f == "add":
             return Conflict(_missing(reads, late, early), (late, early))

@@ -1,9 +1,11 @@
-"""A string that is replaced and appended to, with every text written once: decided in about linear time.
+"""Checks a string with `put`, `append` and `get` in about linear time, if each text is written only once.
 
-A string that was read can be cut into the written texts in one way only. All strings that begin with the same `put` (or
-with none) must be prefixes of the longest. The put, the appends and the reads then form a block in a forced order. Two
-blocks conflict if both must hold the string at one moment. An acknowledged write that was never read is a block of its
-own. Whole strings are compared, and only the longest of a block is cut.
+Each returned string must split into the written texts in only one way. All results that begin with the same `put` (or
+with none) must be prefixes of the longest of them. That put, its appends and these reads form a block with a forced
+order (group_order.py). An acknowledged write that was never read is a separate block. Two blocks conflict if both must
+hold the string at the same instant. For speed, only a block's longest result is split; the others are compared with it.
+
+The *finders* of a string are the operations that returned it.
 """
 
 from bisect import bisect_left
@@ -19,14 +21,14 @@ from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import Block, Exclusion, arrange, by_call, first_disorder
 
 Cut = Callable[[str], list[str] | None]
-"""Cuts a string into texts, in the one way there is; None if there is none."""
+"""Splits a string into written texts, or returns None if that is impossible."""
 
 
 @specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
-    """All operations in order, or what is wrong.
+    """Return a linearization or a conflict.
 
-    Raises InapplicableError if a text is written twice, or empty, or strings can be cut in more than one way.
+    Raise InapplicableError if a text is empty or written twice, or if splitting may be ambiguous.
     """
     if model.initial != "":
         raise InapplicableError("the string is not initially empty")
@@ -46,13 +48,13 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             if not isinstance(operation.output, str):
                 return Conflict("value nobody wrote", (operation,))
             finders.setdefault(operation.output, []).append(operation)
-    eras: dict[str, list[str]] = {}
-    for found in finders:
-        begin = first(found) if found else ""
+    by_put: dict[str, list[str]] = {}
+    for output in finders:
+        begin = first(output) if output else ""
         if begin is None:
-            return Conflict("value nobody wrote", (finders[found][0],))
-        eras.setdefault(begin if begin and writers[begin].f == "put" else "", []).append(found)
-    return _arranged(writers, finders, eras, cut)
+            return Conflict("value nobody wrote", (finders[output][0],))
+        by_put.setdefault(begin if begin and writers[begin].f == "put" else "", []).append(output)
+    return _arranged(writers, finders, by_put, cut)
 
 
 def _answers(operation: Operation) -> bool:
@@ -60,35 +62,35 @@ def _answers(operation: Operation) -> bool:
 
 
 def cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | None]]:
-    """What cuts a string, and what gives its first text only.
+    """Return a function that splits a string into texts, and one that returns only its first text.
 
-    Raises InapplicableError unless no text begins another one, or none ends another one.
+    Raise InapplicableError unless the texts are prefix-free or suffix-free.
     """
     lengths = sorted({*map(len, texts)})
 
     def forward(string: str) -> list[str] | None:
         parts: list[str] = []
-        place = 0
-        while place < len(string):
-            part = begin(string, place)
+        offset = 0
+        while offset < len(string):
+            part = begin(string, offset)
             if part is None:
                 return None
             parts.append(part)
-            place += len(part)
+            offset += len(part)
         return parts
 
-    def begin(string: str, place: int = 0) -> str | None:
-        return next((part for n in lengths if (part := string[place : place + n]) in texts), None)
+    def begin(string: str, offset: int = 0) -> str | None:
+        return next((part for n in lengths if (part := string[offset : offset + n]) in texts), None)
 
     def backward(string: str) -> list[str] | None:
         parts: list[str] = []
-        place = len(string)
-        while place > 0:
-            part = next((part for n in lengths if (part := string[max(place - n, 0) : place]) in texts), None)
+        offset = len(string)
+        while offset > 0:
+            part = next((part for n in lengths if (part := string[max(offset - n, 0) : offset]) in texts), None)
             if part is None:
                 return None
             parts.append(part)
-            place -= len(part)
+            offset -= len(part)
         return parts[::-1]
 
     def begin_of_all(string: str) -> str | None:
@@ -105,27 +107,27 @@ def cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | N
 def _arranged(
     writers: Mapping[str, Operation],
     finders: Mapping[str, Sequence[Operation]],
-    eras: Mapping[str, Sequence[str]],
+    by_put: Mapping[str, Sequence[str]],
     cut: Cut,
 ) -> Solution:
-    """A linearization, given the strings that were found, by the put that they begin with."""
+    """Return a linearization or a conflict. `by_put` groups the returned strings by their leading put."""
     unseen = dict(writers)
     blocks: list[Block] = []
-    for begin, strings in eras.items():
+    for begin, strings in by_put.items():
         longest = max(strings, key=len)
         parts = cut(longest)
         if parts is None:
             return Conflict("value nobody wrote", (finders[longest][0],))
-        wrong = _wrong_parts(parts, finders[longest][0], writers, unseen)
-        if wrong is not None:
-            return wrong
+        conflict = _wrong_parts(parts, finders[longest][0], writers, unseen)
+        if conflict is not None:
+            return conflict
         ends = [0, *accumulate(map(len, parts))]
-        found: dict[int, Sequence[Operation]] = {}
+        by_length: dict[int, Sequence[Operation]] = {}
         for string in strings:
             if not longest.startswith(string) or ends[bisect_left(ends, len(string))] != len(string):
                 return _fork(string, longest, finders, cut)
-            found[len(string)] = finders[string]
-        layers = _layers([None, *map(writers.__getitem__, parts)], [found.get(end, ()) for end in ends])
+            by_length[len(string)] = finders[string]
+        layers = _layers([None, *map(writers.__getitem__, parts)], [by_length.get(end, ()) for end in ends])
         if isinstance(layers, Conflict):
             return layers
         disorder = first_disorder(layers)
@@ -141,12 +143,12 @@ def _arranged(
 def _wrong_parts(
     parts: Sequence[str], finder: Operation, writers: Mapping[str, Operation], unseen: dict[str, Operation]
 ) -> Conflict | None:
-    """What is wrong with the texts that a string was made of; they are taken out of the unseen."""
-    for place, part in enumerate(parts):
+    """Remove the parts from `unseen`. Return a conflict if one is repeated, or if a put is not first."""
+    for i, part in enumerate(parts):
         writer = unseen.pop(part, None)
         if writer is None:
             return Conflict("duplicate append", (writers[part], finder))
-        if writer.f == "put" and place:
+        if writer.f == "put" and i:
             return Conflict("put that replaced nothing", (writer, finder))
     return None
 
@@ -154,20 +156,20 @@ def _wrong_parts(
 def _layers(
     writers: Sequence[Operation | None], finders: Sequence[Sequence[Operation]]
 ) -> list[Sequence[Operation]] | Conflict:
-    """In turn who wrote a text of the longest string, and who got the string up to there."""
+    """Return alternating layers: the writer of each text, and then the reads of the prefix that ends with it."""
     layers: list[Sequence[Operation]] = []
-    for writer, found in zip(writers, finders, strict=True):
-        for operation in found:
+    for writer, readers in zip(writers, finders, strict=True):
+        for operation in readers:
             if operation.f == "append" and operation is not writer:
                 return Conflict("append that answers another string", (operation,))
         if writer is not None:
             layers.append((writer,))
-        layers.append(by_call(operation for operation in found if operation.f == "get"))
+        layers.append(by_call(operation for operation in readers if operation.f == "get"))
     return layers
 
 
 def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]], cut: Cut) -> Conflict:
-    """What is wrong with a string that is no prefix of the longest one that begins with the same put."""
+    """Classify the conflict of a result that is not a prefix of the longest result with the same put."""
     parts = cut(string)
     if parts is None:
         return Conflict("value nobody wrote", (finders[string][0],))
@@ -180,7 +182,7 @@ def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]],
 
 
 def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
-    """What is wrong with an operation that returned before one was called that must have come first."""
+    """Classify the conflict in which `late` returned before the call of `early`, which must be linearized first."""
     if early.f == "get":
         return Conflict(UNDECIDED, (late, early))
     if late.f == "get":
@@ -189,7 +191,7 @@ def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
 
 
 def _exclusion(exclusion: Exclusion) -> Conflict:
-    """What is wrong with two blocks that had to be there at the same moment."""
+    """Build a conflict from the first and the bounding operations of two overlapping blocks."""
     one, other = exclusion.one, exclusion.other
-    shown = (one.operations[0], *one.corners, other.operations[0], *other.corners)
-    return Conflict(UNDECIDED, tuple({operation.index: operation for operation in shown}.values()))
+    involved = (one.operations[0], *one.corners, other.operations[0], *other.corners)
+    return Conflict(UNDECIDED, tuple({operation.index: operation for operation in involved}.values()))

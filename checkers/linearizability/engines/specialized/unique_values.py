@@ -62,7 +62,7 @@ def _decide(monitor: Monitor, problem: Problem, limits: Limits) -> EngineResult:
 
 
 def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
-    """The operations of each value, or a violation among them. A push that timed out counts if its value was seen."""
+    """Group operations by value, or return a conflict. A timed-out push counts only if its value was seen."""
     pushes = [each for each in operations if each.f in _PUSHES]
     elements = {canonical(each.input): Element(each) for each in pushes}
     if None in elements or len(elements) < len(pushes):
@@ -96,9 +96,9 @@ _Deadlines: TypeAlias = Mapping[int, int]
 
 
 class _Search:
-    """Assigns timed-out pops to values that nobody received. Without such pops, it runs the monitor once.
+    """Assigns timed-out pops to values that no client received. Without such pops, it runs the monitor once.
 
-    A pop that was called earlier can do all that a later one can. So the search begins with no assignment, and each
+    An earlier pop can do everything that a later one can. The search therefore begins with no assignment, and each
     violation tightens the deadline of one of its values. Deadlines can be met if no n values share the first n-1 pops.
     """
 
@@ -114,10 +114,10 @@ class _Search:
         while waiting:
             deadlines, violation = waiting.pop()
             if not self._fails(violation, deadlines):
-                found = self._check(self._whole, deadlines)
-                if not isinstance(found, Part):
-                    return result_of_order(self._with_distinct_pops(found), self._work)
-                violation = self._minimized(found, deadlines)
+                result = self._check(self._whole, deadlines)
+                if not isinstance(result, Part):
+                    return result_of_order(self._with_distinct_pops(result), self._work)
+                violation = self._minimized(result, deadlines)
                 if self._fails(violation, self._earliest(violation)):
                     return EngineResult(Validity.INVALID, work=self._work, conflict=_conflict(violation))
             for tighter in self._tightened(violation, deadlines):
@@ -139,7 +139,7 @@ class _Search:
         return isinstance(self._check(part, deadlines), Part)
 
     def _minimized(self, violation: Part, deadlines: _Deadlines) -> Part:
-        """The values that the violation needs, without their assigned pops."""
+        """Return the values that the violation needs, without their assigned pops."""
         elements = [replace(it, pop=None) if it.push.index in deadlines else it for it in violation.elements]
         if len(elements) <= SMALL:
             for element in elements:
@@ -149,11 +149,11 @@ class _Search:
         return Part(elements, violation.empties)
 
     def _earliest(self, part: Part) -> _Deadlines:
-        """The most permissive deadlines: the first timed-out pop takes every value that nobody received."""
+        """Return the most permissive deadlines, in which the first timed-out pop takes every unreceived value."""
         return {each.push.index: 0 for each in part.elements if each.pop is None and self._timeouts}
 
     def _tightened(self, violation: Part, deadlines: _Deadlines) -> Iterator[_Deadlines]:
-        """For each value, its next deadline that could resolve the violation if all other values left early."""
+        """For each value, yield its next deadline that could resolve the violation if all other values left early."""
         earliest = self._earliest(violation)
 
         def fails_with(push: int, deadline: int) -> bool:

@@ -4,13 +4,13 @@ from typing import NamedTuple
 
 
 class Used(NamedTuple):
-    """All operations before `first`, and those from there on whose bits are set."""
+    """Contains every index below `first`, and `first + i` for each bit i that is set in `others`."""
 
     first: int
     others: int
 
     def and_(self, place: int) -> "Used":
-        """These, and one more."""
+        """Return the set with one more index."""
         first, others = self.first, self.others | 1 << (place - self.first)
         while others & 1:
             first, others = first + 1, others >> 1
