@@ -1,1 +1,1 @@
-"""The native kernel: C++ headers without Python in them, behind one binding (linearizability/engines/kernel.py)."""
+"""The native kernel: C++ engines behind one binding (binding.cpp), which linearizability/engines/kernel.py wraps."""

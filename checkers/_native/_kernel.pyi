@@ -2,13 +2,13 @@ from array import array
 from collections.abc import Callable
 from typing import TypeAlias
 
-# Arguments are by position; columns as in engines/columns.py, limits as in engines/meter.py with -1 for no deadline.
-# Results hold integers of type `i` as bytes, those of kinds of type `B`.
+# Arguments are positional. See engines/columns.py for columns and engines/meter.py for limits; -1 means no deadline.
+# Result arrays are raw bytes with typecode `i`, except that `kind` has typecode `B`.
 
 Numbers: TypeAlias = "array[int]"
 # outcome (0 valid, 1 invalid, 2 unknown), way, reason, order, operation, since, states, configurations
 Answer: TypeAlias = tuple[int, int, int, bytes, int, int, bytes, int]
-# reason; kind, a, b, call, return and the numbers in the given columns, unless there is a reason
+# The stop reason. If it is 0, the columns kind, a, b, call and return follow, and the original operation numbers.
 Columns: TypeAlias = tuple[int, *tuple[bytes, ...]]
 
 def search_register(
@@ -124,8 +124,8 @@ def verify(
     /,
 ) -> tuple[int, int]: ...
 
-# The columns of a history, what is known of each value, and how many numbers `same` goes up to. The reason why a limit
-# ended it, or 0; whether all is well-formed; the columns of all registers, one after the other (registers.hpp).
+# Takes a history's columns, the per-value lookup tables, and the upper bound of `same`. Returns the stop reason or 0,
+# whether all operations are well-formed, and the concatenated columns of all registers (registers.hpp).
 def registers(
     f: Numbers,
     key: Numbers,
@@ -146,7 +146,7 @@ def registers(
     /,
 ) -> tuple[int, int, *tuple[bytes, ...]]: ...
 
-# The answer, and the reason why a limit ended the work, or 0.
+# These return the result, and the stop reason or 0.
 def verify_cells(
     programs: tuple[Numbers, ...], order: Numbers, seconds: float, bytes_: int, stop: bytearray, /
 ) -> tuple[int, int]: ...

@@ -1,4 +1,4 @@
-// The native kernel as a Python module, in the limited API. What each function takes is in kernel.py.
+// The native kernel as a Python module, using the limited API. See _kernel.pyi and kernel.py for the arguments.
 #include "python.hpp"
 
 #include "cells.hpp"
@@ -25,7 +25,7 @@ void require_positions(const Times& times, Meter& meter) {
     }
 }
 
-// A register as it comes from Python: columns, how many values there are, and the initial one.
+// A register as passed from Python: its columns, the number of values, and the initial value.
 struct RegisterArguments {
     PyObject *kind, *a, *b, *call, *ret;
     int values, initial;
@@ -43,10 +43,10 @@ public:
         given_.initial = from.initial;
     }
 
-    // The register, checked: what is read from it will stay in its bounds.
+    // Returns the register after validating it, so that the engines need no bounds checks.
     Register checked(Meter& meter) const { return checked(0, size(), given_.values, meter); }
 
-    // The same for some of the rows, which have values of their own.
+    // The same for a range of rows with its own value numbering.
     Register checked(int32_t begin, int32_t size, int32_t values, Meter& meter) const {
         const Times times{size, given_.times.call + begin, given_.times.ret + begin};
         const Register part{times, given_.kind + begin, given_.a + begin, given_.b + begin, values, given_.initial};
@@ -67,7 +67,7 @@ private:
     Buffer kind_, a_, b_, call_, ret_;
 };
 
-// Programs as they come from Python, checked.
+// Holds and validates the programs passed from Python.
 class ProgramBuffers {
 public:
     explicit ProgramBuffers(PyObject* tuple) {
@@ -191,7 +191,7 @@ PyObject* search_table(PyObject*, PyObject* arguments) {
                     if (number == -1 && PyErr_Occurred()) throw PythonError{};
                     return number;
                 });
-                meter.look();  // a step of a model may take its time
+                meter.look();  // A model step may be slow.
                 return static_cast<int32_t>(next);
             };
             const auto make = [&](const Events&) { return TableModel(codes, pure_codes, initial, ask); };

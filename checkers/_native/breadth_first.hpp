@@ -1,4 +1,4 @@
-// Searching breadth first.
+// The breadth-first strategy of the WGL search.
 #pragma once
 
 #include <algorithm>
@@ -9,11 +9,11 @@
 
 namespace splitbrain {
 
-// Passes the events with all configurations at once. Fast where there is no order, and knows when it went wrong.
+// Advances all configurations together, event by event. Fast on violations, and finds the event that fails.
 template <class Model>
 class BreadthFirst {
 public:
-    // `starts`: the states in which the object may be at first.
+    // `starts` are the possible initial states.
     BreadthFirst(Model& model, const Events& events, const Layout& layout, const std::vector<int32_t>& starts,
                  unsigned rules, Meter& meter)
         : window_(model, events, layout, rules), seen_(window_.words(), window_.classes(), rules & dominance, false),
@@ -24,7 +24,7 @@ public:
         }
     }
 
-    // Decides, unless it has looked at `limit` configurations by then; can be called again.
+    // Starts or resumes the search. Returns `unknown` after `limit` configurations in total.
     Outcome run(uint64_t limit) {
         for (; position_ < static_cast<int32_t>(window_.events.size()); ++position_) {
             meter_.tick();
@@ -71,7 +71,7 @@ private:
         int32_t before, operation;
     };
 
-    // Configurations in columns. `total` is how many pending operations were used, `trail` how it came about.
+    // Configurations stored as columns. `total` counts the pending operations used, and `trail` indexes `trail_`.
     struct Level {
         Level(int words, int classes) : words(words), classes(classes) {}
 
@@ -117,7 +117,7 @@ private:
         }
     }
 
-    // Go on with the same configurations if the operation is linearized in all of them.
+    // Fast path: if every configuration has linearized the operation, frees its bit and returns true.
     bool pass(int32_t operation) {
         for (size_t i = 0; i < level_.size(); ++i) {
             meter_.tick();
@@ -130,7 +130,7 @@ private:
         return true;
     }
 
-    // The configurations in which the operation is linearized; false when the limit was reached before all are found.
+    // Fills `next_` with the configurations in which the operation is linearized. Returns false at the limit.
     bool return_from(int32_t operation, uint64_t limit) {
         next_.clear();
         work_.clear();
@@ -141,7 +141,8 @@ private:
             level_.load(i, window_);
             enqueue(level_.trail[i], level_.total[i]);
         }
-        // Those that used fewer pending operations come first, so that none is kept that a later one dominates.
+        // Expand configurations with fewer pending operations first, so that a later one never dominates an earlier
+        // one.
         for (size_t total = 0; total < buckets_.size(); ++total)
             for (size_t k = 0; k < buckets_[total].size(); ++k) {
                 if (looked_at_ >= limit) return false;
@@ -186,7 +187,7 @@ private:
         return trail;
     }
 
-    // Forget the trails of configurations that are gone.
+    // Garbage-collects the trails of discarded configurations.
     void compact() {
         std::vector<int32_t> place = filled<int32_t>(trail_.size(), -1, meter_);
         for (int32_t at : level_.trail)

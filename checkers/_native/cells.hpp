@@ -1,4 +1,4 @@
-// Bundled models: a state is a row of cells, an operation a short program that looks at them and changes them.
+// Interprets the bundled models. A state is a row of cells, and an operation is a program that tests and updates them.
 #pragma once
 
 #include <algorithm>
@@ -13,10 +13,10 @@
 
 namespace splitbrain {
 
-// What a cell holds of which nothing is known: see Cells.
+// Marks a cell whose value is unknown; see Cells.
 constexpr int64_t unknown = std::numeric_limits<int64_t>::max();
 
-// What all operations do, and what is there at first.
+// The programs of all operations and the initial row, with their list constants interned.
 class Programs {
 public:
     Programs(const GivenPrograms& given, Meter& meter)
@@ -37,7 +37,7 @@ public:
             for (; at < given.ends[i]; ++at) {
                 Instruction each = given.instructions[at];
                 if (each.what != append) each.value = own(each.value);
-                // A count changes no amount. It only rules out some of the amounts that a row stands for.
+                // `count` changes no amount. It only narrows the set of amounts that the row represents.
                 is_pure = is_pure && (each.only_looks() || each.what == count);
                 counts = counts || each.what == count;
                 instructions_.push_back(each);
@@ -45,7 +45,7 @@ public:
             ends_.push_back(at);
             pure.push_back(is_pure);
         }
-        // Then the search does not tell apart the many orders of appends whose result no operation has read.
+        // If lists only grow, merge all new ones, so that the search ignores the order of appends that are never read.
         const auto shortens = [](const Instruction& each) { return each.what == take || each.what == drop; };
         if (std::none_of(instructions_.begin(), instructions_.end(), shortens)) lists.close();
     }
@@ -53,7 +53,7 @@ public:
     const Instruction* begin(int32_t code) const { return instructions_.data() + (code ? ends_[code - 1] : 0); }
     const Instruction* end(int32_t code) const { return instructions_.data() + ends_[code]; }
 
-    // The list with the elements of a given one added to it.
+    // Returns `list` extended by the elements of the list constant `given`.
     int32_t longer(int32_t list, int32_t given) {
         for (int32_t i = given ? list_ends_[given - 1] : 0; i < list_ends_[given]; ++i)
             list = lists.with(list, elements_[i]);
@@ -61,8 +61,8 @@ public:
     }
 
     Lists lists;
-    std::vector<int64_t> row;   // at first
-    std::vector<uint8_t> pure;  // whether a code's program changes nothing
+    std::vector<int64_t> row;   // the initial state
+    std::vector<uint8_t> pure;  // per code: whether its program is read-only
     bool counts = false;        // whether any program has a count
 
 private:
@@ -70,10 +70,10 @@ private:
     std::vector<int32_t> ends_, elements_, list_ends_;
 };
 
-// States are the numbers of rows.
+// A model whose states are interned rows.
 //
-// In `partial` ones cells may be `unknown`. Such a row stands for all that have any values there; what an operation leaves
-// of these is in the row after it, perhaps with more. So where no order is possible, there is none for any of them.
+// If `partial`, cells may be `unknown`, and a row represents all rows with any values in those cells. A step
+// over-approximates their successors. So if no order is legal from a partial row, none is legal from any row it covers.
 template <bool partial>
 class Cells {
 public:
@@ -140,7 +140,7 @@ private:
         }
     }
 
-    // Whether the change to the row is possible.
+    // Applies an update to `row_`, and returns whether it is legal.
     bool changes(const Instruction& each) {
         int64_t &value = row_[each.cell], &other = row_[each.other];
         Lists& lists = programs_.lists;
@@ -174,7 +174,7 @@ private:
         }
     }
 
-    // The same where the cell, or the one that it is exchanged with, is unknown.
+    // The same if the cell, or the one that it is swapped with, is unknown.
     bool change_unknown(const Instruction& each) {
         int64_t &value = row_[each.cell], &other = row_[each.other];
         if (each.what == is || each.what == put) value = each.value;
@@ -183,7 +183,7 @@ private:
         return each.what != fail;
     }
 
-    // It is not known whether the instructions are carried out.
+    // These instructions may or may not run, so every cell that they update becomes unknown.
     void forget_changes(const Instruction* each, const Instruction* end) {
         for (; each != end; ++each) {
             if (each->only_looks()) continue;
@@ -194,7 +194,7 @@ private:
 
     static int32_t list_of(int64_t value) { return static_cast<int32_t>(empty_list - value); }
 
-    // The number of the row at hand, a new one if it was not there before.
+    // Interns `row_` and returns its state number.
     int32_t number_of_row() {
         size_t at = place_of_row();
         if (slots_[at]) return slots_[at] - 1;
@@ -242,8 +242,8 @@ private:
     const int32_t* code_;
     const size_t width_;
     Meter& meter_;
-    std::vector<int64_t> rows_, row_;  // of all states; the one at hand
-    std::vector<int32_t> slots_;       // the numbers of rows, from 1, by hash
+    std::vector<int64_t> rows_, row_;  // all states, concatenated; the working row
+    std::vector<int32_t> slots_;       // hash table of state numbers plus 1; 0 is empty
     size_t count_ = 0;
 };
 

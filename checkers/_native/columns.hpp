@@ -1,4 +1,4 @@
-// Operations of one object as columns: what the engines are given.
+// The engines' input: the operations of one object, as columns.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace splitbrain {
 // The return position of an operation of unknown outcome: it may take effect at any time after its call, or never.
 constexpr int32_t never = std::numeric_limits<int32_t>::max();
 
-// When operations were called and returned, as positions in the order of events; no return has the position of a call.
+// The call and return positions of the operations. No return shares its position with a call.
 struct Times {
     int32_t size;
     const int32_t* call;
@@ -20,8 +20,8 @@ struct Times {
     bool pending(int32_t operation) const { return ret[operation] == never; }
 };
 
-// read: only where the value is `a`. write: leaves `b`. cas: only where the value is `a`, leaves `b`. differs: only
-// where the value is not `a`. Values are numbered from 0; an `a` of -1 is a value that is never there.
+// `read` requires the value `a`, `write` stores `b`, `cas` does both, and `differs` requires a value other than `a`.
+// Values are numbered from 0. An `a` of -1 matches no value.
 enum Kind : uint8_t { read = 0, write = 1, cas = 2, differs = 3 };
 
 // Operations on a register.
@@ -33,7 +33,7 @@ struct Register {
     int32_t values;
     int32_t initial;
 
-    // The value afterwards, or -1 where the operation is not possible.
+    // Returns the next value, or -1 if the operation is illegal.
     int32_t step(int32_t value, int32_t operation) const {
         switch (kind[operation]) {
             case read: return value == a[operation] ? value : -1;
@@ -43,7 +43,7 @@ struct Register {
         }
     }
 
-    // Whether the kind and values of the operation are among those that there are.
+    // Whether the operation's kind and values are in range.
     bool is_valid(int32_t operation) const {
         if (kind[operation] > differs) return false;
         const bool reads = kind[operation] == read || kind[operation] == cas;
@@ -53,7 +53,7 @@ struct Register {
     }
 };
 
-// Operations on a string that is empty at first. The `found` of an operation that answered no string has no data.
+// Operations on an initially empty string. `found` has a null data pointer if the operation returned no string.
 struct StringColumns {
     enum Does : uint8_t { get, put, append };
 

@@ -1,4 +1,4 @@
-// The configurations that a search has seen.
+// The set of visited configurations.
 #pragma once
 
 #include <algorithm>
@@ -11,19 +11,19 @@
 
 namespace splitbrain {
 
-// A set of (position, state, mask, used), that takes no member which another one dominates: the same but for `used`,
-// and no crashed operation used more often (rule C). Without dominance, only equal ones are refused.
+// A set of (position, state, mask, used) that rejects dominated entries. An entry dominates another if they differ only
+// in `used`, and none of its counts is higher (rule DOMINANCE). Without that rule, only duplicates are rejected.
 //
-// Many small tables instead of a large one, so that growing never takes long.
+// The table is sharded, so that no single resize takes long.
 class Configurations {
 public:
-    // `lasting`: it grows as long as the search goes on. `few`: it stays small, so that one table is enough.
+    // `lasting`: the set is never cleared during the search. `few`: it stays small, so one shard is enough.
     Configurations(int words, int classes, bool dominance, bool lasting, bool few = false)
         : words_(words), shared_(lasting && classes > SharedCounts::width), packed_(shared_ ? blocks(classes) : (classes + 3) / 4),
           stride_(1 + words + (packed_ ? 1 + packed_ : 0)), dominance_(dominance), key_(stride_),
           last_shard_(few ? 0 : 63) {}
 
-    // Whether it was taken.
+    // Returns whether the configuration was added.
     bool add(uint32_t position, int32_t state, const uint64_t* mask, const std::vector<uint16_t>& used) {
         key_[0] = static_cast<uint64_t>(position) << 32 | static_cast<uint32_t>(state);
         std::copy(mask, mask + words_, key_.begin() + 1);
@@ -48,7 +48,7 @@ public:
                 if (!each[1 + words_]) break;
             }
             key_[1 + words_] = entry[1 + words_];
-            const uint32_t number = append(shard);  // `entry` may be gone now
+            const uint32_t number = append(shard);  // may invalidate `entry`
             entry_of(shard, shard.slots[at])[1 + words_] = number;
             return true;
         }
@@ -79,7 +79,7 @@ public:
 
 private:
     struct Shard {
-        std::vector<uint32_t> slots;  // the numbers, from 1, of the first entries of each (position, state, mask)
+        std::vector<uint32_t> slots;  // for each (position, state, mask), the 1-based index of its first entry
         std::vector<uint64_t> entries;
         size_t count = 0;
     };
@@ -88,7 +88,7 @@ private:
 
     uint64_t* entry_of(Shard& shard, uint64_t number) const { return shard.entries.data() + (number - 1) * stride_; }
 
-    // Position with state, and mask; classes of crashed operations are left out, so that one chain holds all of them.
+    // Hashes position, state and mask. Entries that differ only in `used` therefore share one chain.
     uint64_t hash_of(const uint64_t* entry) const {
         uint64_t hash = 0x9e3779b97f4a7c15;
         for (int i = 0; i <= words_; ++i) {
@@ -135,8 +135,8 @@ private:
     }
 
     int words_;
-    bool shared_;  // Are there too many classes for each entry to have its own counts?
-    int packed_;   // the words in which an entry has them
+    bool shared_;  // whether there are so many classes that entries share their counts (counts.hpp)
+    int packed_;   // the number of words for an entry's counts
     size_t stride_;
     bool dominance_;
     std::vector<uint64_t> key_;

@@ -1,4 +1,4 @@
-// Long rows of counts that are mostly alike.
+// Compact storage for long, mostly identical rows of counts.
 #pragma once
 
 #include <algorithm>
@@ -12,27 +12,27 @@
 
 namespace splitbrain {
 
-// In a long history there are thousands of crashed operations, and two configurations differ in the use of a few. So rows
-// are cut into blocks, and equal blocks are kept once, under a number.
+// A long history can have thousands of pending operations, while two configurations differ in the use of only a few.
+// Rows are therefore split into blocks, and each distinct block is stored once.
 class SharedCounts {
 public:
     static constexpr int width = 256;
 
-    // The number of a block of the row; equal blocks have the same. Those of a row are asked for from the first on.
+    // Interns one block of the row and returns its number. A row's blocks must be requested in order.
     uint32_t number_of(const std::vector<uint16_t>& row, size_t block) {
         const uint16_t* begin = row.data() + block * width;
         const size_t size = std::min<size_t>(width, row.size() - block * width);
         if (block == latest_.size()) {
             latest_.push_back(0);
         } else if (std::equal(begin, begin + size, blocks_[latest_[block]].begin())) {
-            return latest_[block];  // Most blocks are those of the row before.
+            return latest_[block];  // Most blocks are unchanged since the previous row.
         }
         Block counts{};
         std::copy_n(begin, size, counts.begin());
         return latest_[block] = number_of(counts);
     }
 
-    // Whether no count of one block is larger than that of the other.
+    // Whether each count in block `one` is at most the corresponding count in `other`.
     bool at_most(uint64_t one, uint64_t other) const {
         if (one == other) return true;
         const Block &x = blocks_[one], &y = blocks_[other];

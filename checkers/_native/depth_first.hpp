@@ -1,4 +1,4 @@
-// Searching depth first.
+// The depth-first strategy of the WGL search.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@ namespace splitbrain {
 
 enum class Outcome : int { valid = 0, invalid = 1, unknown = 2 };
 
-// Follows one order at a time and goes back where it fails. Fast where there is a linearization.
+// Extends one linearization at a time, and backtracks at a dead end. Fast on linearizable histories.
 template <class Model>
 class DepthFirst {
 public:
@@ -20,14 +20,14 @@ public:
           seen_(window_.words(), window_.classes(), rules & dominance, true,
                 Model::is_register && events.size() < 10'000 && layout.slots + window_.classes() <= 6),
           meter_(meter) {
-        // Of memory that is only reserved nothing is taken; but to move it while it grows would take long.
+        // Reserved memory costs nothing until it is touched, while reallocating would be slow.
         window_.order.reserve(layout.slot.size());
         frames_.reserve(layout.slot.size() + 1);
         masks_.reserve((layout.slot.size() + 1) * window_.words());
     }
 
-    // Decides, unless by then it has held `limit` configurations, or in this call `patience` of them since it last got
-    // any further. Can be called again.
+    // Starts or resumes the search. Returns `unknown` after `limit` configurations in total, or after `patience`
+    // configurations in this call without reaching a later event.
     Outcome run(uint64_t limit, uint64_t patience) {
         held_at_deepest_ = seen_.size();
         if (!started_) {
@@ -70,7 +70,7 @@ private:
     using Choice = typename Window<Model>::Choice;
     static constexpr Choice nothing = std::numeric_limits<Choice>::max();
 
-    // A configuration at a return that its operation is not ready for. Its choices left are on the common stack.
+    // A branch point: a configuration at the return of an unlinearized operation. Untried choices are on `choices_`.
     struct Frame {
         int32_t position, state;
         size_t order_size, first_choice;
@@ -78,10 +78,11 @@ private:
         int32_t postponed;
     };
 
-    // Of so many choices that are hardly ever taken, a frame only knows the number.
+    // A frame with more unlikely choices than this stores only their number, in `postponed`.
     static constexpr size_t many = 64;
 
-    // Go on to the first return of an operation that is not linearized. Whether there was none.
+    // Advances to the next return of an unlinearized operation, and pushes a frame if the configuration is new. Returns
+    // true if the history ends first.
     bool arrive() {
         const Events& events = window_.events;
         const auto end = static_cast<int32_t>(events.size());
@@ -118,7 +119,7 @@ private:
         return false;
     }
 
-    // Look again for the choices that the last frame only counted, once the others have failed. Whether there are any.
+    // Recomputes the top frame's postponed choices after the others have failed. Returns whether it had any.
     bool find_postponed() {
         Frame& frame = frames_.back();
         if (!frame.postponed) return false;
@@ -128,7 +129,7 @@ private:
         return true;
     }
 
-    // Back to the configuration of the last frame.
+    // Restores the configuration of the top frame.
     void take_back() {
         Frame& frame = frames_.back();
         while (position_ > frame.position) {
@@ -148,8 +149,8 @@ private:
     Meter& meter_;
     int32_t position_ = 0, deepest_ = 0;
     uint64_t held_at_deepest_ = 0;
-    size_t shared_ = 0;            // how many operations the current order has in common with the deepest one
-    std::vector<int32_t> undone_;  // the rest of the deepest order, from its end
+    size_t shared_ = 0;            // the length of the common prefix of the current and the deepest order
+    std::vector<int32_t> undone_;  // the rest of the deepest order, reversed
     bool started_ = false;
     std::vector<Frame> frames_;
     std::vector<uint64_t> masks_;

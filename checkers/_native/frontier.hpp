@@ -16,7 +16,7 @@ struct Sweep {
     uint64_t configurations = 0;
     int32_t stuck_at = -1;         // the operation at whose return no configuration was left
     bool is_exact = true;          // No configuration was dropped or merged.
-    std::vector<int32_t> updates;  // the position and the operation of each applied update, from the last one on
+    std::vector<int32_t> updates;  // the position and the operation of each applied update, last first
 };
 
 class Frontier {
@@ -71,7 +71,7 @@ private:
         }
     };
 
-    // The masks of a configuration, apart from its counts so that they are quick to scan.
+    // A configuration's masks, stored separately from its counts for fast scanning.
     struct Entry {
         uint64_t satisfied, applied;
         size_t index;
@@ -203,7 +203,7 @@ private:
         return __builtin_popcountll(applied) - __builtin_popcountll(satisfied);
     }
 
-    // The sum of the amounts by which the counts are higher than the others.
+    // The total amount by which `counts` exceeds `others`, ignoring counts that are lower.
     static int32_t excess(const Counts& counts, const Counts& others) {
         int32_t sum = 0;
         for (size_t i = 0; i < counts.size(); ++i) sum += std::max<int16_t>(counts[i] - others[i], 0);

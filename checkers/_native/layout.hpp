@@ -1,4 +1,4 @@
-// Where each operation of a history has its place in a configuration.
+// Assigns each operation its bit or counter in a configuration.
 #pragma once
 
 #include <map>
@@ -8,8 +8,8 @@
 
 namespace splitbrain {
 
-// A slot to each completed operation from its call to its return, so that there are no more of them than operations
-// are open at once; a class to each pending one that can matter: those of a class do the same.
+// Each completed operation owns a mask slot from its call to its return, so the number of slots is the maximum
+// concurrency. Each pending mutator belongs to a class of identical operations, which share a counter.
 struct Layout {
     static constexpr int32_t ignored = std::numeric_limits<int32_t>::min();
 
@@ -40,15 +40,15 @@ struct Layout {
     uint64_t bytes() const { return (slot.capacity() + returns.capacity()) * sizeof(int32_t); }
 
     int32_t slots = 0;
-    std::vector<int32_t> slot;                  // of a pending operation the complement of its class
-    std::vector<int32_t> returns;               // the places of their events
-    std::vector<std::vector<int32_t>> members;  // of each class, by call
+    std::vector<int32_t> slot;                  // per operation: its slot, ~class if pending, or `ignored`
+    std::vector<int32_t> returns;               // per operation: the index of its return event
+    std::vector<std::vector<int32_t>> members;  // per class: its operations in call order
 
 private:
     template <class Model, class Classes>
     int32_t class_of(const Model& model, int32_t operation, Classes& classes, unsigned rules) {
         auto [found, is_new] = classes.try_emplace(model.identity(operation), 0);
-        // Without symmetry a class of its own for each; and a new one when a count would no longer fit 16 bits.
+        // Without SYMMETRY, each operation gets its own class. Also start a new class before a 16-bit count overflows.
         if (is_new || !(rules & symmetry) || members[found->second].size() == UINT16_MAX) {
             found->second = static_cast<int32_t>(members.size());
             members.emplace_back();

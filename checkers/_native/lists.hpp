@@ -1,4 +1,4 @@
-// Lists that grow at the end and are taken from at the front, each with a number of its own.
+// Interned lists that support appending at the end and removing from the front.
 #pragma once
 
 #include <algorithm>
@@ -10,13 +10,13 @@
 
 namespace splitbrain {
 
-// A tree: a list hangs below the one that it has one element more than. So lists that begin alike share what they have
-// in common, to add an element costs the same whatever there is, and equal lists have equal numbers. 0 is the empty one.
+// A trie in which a list's parent is the list without its last element. Lists share their prefixes, appending takes
+// constant time, and equal lists have equal numbers. The empty list is 0.
 class Lists {
 public:
     explicit Lists(Meter& meter) : meter_(meter), nodes_{{0, 0, 0, 0}}, slots_(64, 0) {}
 
-    // The list with one more element at its end.
+    // Returns the list with `element` appended.
     int32_t with(int32_t list, int32_t element) {
         meter_.tick();
         size_t at = place_of(list, element);
@@ -35,7 +35,7 @@ public:
     // From now on all new lists share one number. If lists only grow, none of them will equal a list that exists now.
     void close() { other_ = with(0, -1); }
 
-    // The list without its first element. Worked out once, from the lists above it.
+    // Returns the list without its first element. The result is derived from the list's ancestors, and cached.
     int32_t rest(int32_t list) {
         const size_t begin = above_.size();
         for (; nodes_[list].rest == not_yet; list = nodes_[list].before) above_.push_back(list);
@@ -82,7 +82,7 @@ private:
     Meter& meter_;
     int32_t other_ = 0;
     std::vector<Node> nodes_;
-    std::vector<int32_t> slots_;  // the numbers of lists, by what they end with
+    std::vector<int32_t> slots_;  // hash table of list numbers, keyed by (parent, last element)
     std::vector<int32_t> above_;
 };
 

@@ -1,4 +1,4 @@
-// What a search may use, and how it is told to stop.
+// Resource limits and cancellation for the native engines.
 #pragma once
 
 #include <algorithm>
@@ -11,17 +11,17 @@ namespace splitbrain {
 
 enum class Reason : int { none = 0, time = 1, configurations = 2, memory = 3, stopped = 4 };
 
-// Thrown where a budget is used up.
+// Thrown when a limit is reached.
 struct Spent {
     Reason reason;
 };
 
-// Asks now and then whether to go on: `pulse` looks at the clock and at whoever wants the search to stop.
+// Checks the limits periodically. `pulse` checks the clock and the cancellation flag.
 class Meter {
 public:
     Meter(std::function<Reason()> pulse, uint64_t bytes) : pulse_(std::move(pulse)), bytes_(bytes) {}
 
-    // Call it at every step, of whatever takes less than some ten microseconds.
+    // Call once per step. A step should take no more than a few tens of microseconds.
     void tick() {
         if (++ticks_ % 1024 == 0) look();
     }
@@ -32,12 +32,12 @@ public:
         if (reason != Reason::none) throw Spent{reason};
     }
 
-    // So much memory is held, or about to be.
+    // Throws if this much memory, in use or about to be allocated, exceeds the limit.
     void hold(uint64_t bytes) const {
         if (bytes > bytes_) throw Spent{Reason::memory};
     }
 
-    // From now on `held` knows how much memory is held.
+    // Sets the function that reports the current memory use, in bytes.
     void watch(std::function<uint64_t()> held) { held_ = std::move(held); }
 
 private:
@@ -46,7 +46,7 @@ private:
     uint64_t bytes_, ticks_ = 0;
 };
 
-// So many elements of this value. Memory takes its time when it is first touched, so this is done bit by bit.
+// Returns `size` copies of `value`. Touching new memory is slow, so the limits are checked after each mebibyte.
 template <class Element>
 std::vector<Element> filled(size_t size, Element value, Meter& meter) {
     constexpr size_t bit = size_t{1} << 20;

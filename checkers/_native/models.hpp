@@ -1,7 +1,8 @@
-// The models that the search knows: a register, and any model as a table of steps; cells.hpp has those that are bundled.
+// Models for the search: a register, and a transition table for any model. cells.hpp has the bundled models.
 //
-// `reads_stay`: a pure operation leaves the number of a state as it is, wherever it is possible. (In a table a number may
-// stand for several states, of which a read leaves some.)
+// `reads_stay` means that a legal read-only operation never changes the state number. That is false for a table, where
+// a number may represent a set of states that a read narrows. `has_parts` means that the model supports segments
+// (PartOf).
 #pragma once
 
 #include <algorithm>
@@ -14,15 +15,15 @@
 
 namespace splitbrain {
 
-// The rules that spare work, to be switched off one by one for comparison. None of them changes an answer.
+// The pruning rules of engines/python/configurations.py. Each can be disabled for comparison; none changes a verdict.
 enum Rule : unsigned { greedy = 1, symmetry = 2, dead = 4, live = 8, dominance = 16 };
 
-// What is still to come for each value of a register, in positions of events; -1 for nothing.
+// Lookahead tables: for each register value, the position of the last event that uses it in each role, or -1.
 struct Outlook {
     std::vector<int32_t> last_read_call;      // of completed reads
     std::vector<int32_t> last_observer_call;  // of completed reads and compare-and-sets from it
     std::vector<int32_t> last_taker_return;   // of completed compare-and-sets from it
-    std::vector<int32_t> last_producer_call;  // of operations that leave it
+    std::vector<int32_t> last_producer_call;  // of operations that write it
     std::vector<bool> pending_taker, pending_producer;
     bool any_differs = false;
 
@@ -58,7 +59,7 @@ private:
     }
 };
 
-// Those elements of a column that the numbers name.
+// Returns the column's elements at the given indices.
 template <class Element>
 std::vector<Element> picked(const Element* column, const std::vector<int32_t>& numbers) {
     std::vector<Element> elements;
@@ -67,7 +68,7 @@ std::vector<Element> picked(const Element* column, const std::vector<int32_t>& n
     return elements;
 }
 
-// States are the values.
+// A register, whose state number is its value number.
 class RegisterModel {
 public:
     static constexpr bool is_register = true, reads_stay = true, has_parts = true;
@@ -90,8 +91,8 @@ public:
     const Outlook outlook;
 };
 
-// A model for the operations of these numbers, with times of their own, from one of the states in which the object may be
-// then: the first, or any.
+// The model for a segment (segment.hpp) with the given operations and times. `starts` covers the initial state if
+// `from_first`, and otherwise every state.
 template <class Model>
 class PartOf;
 
@@ -105,7 +106,7 @@ public:
           model({times, kind_.data(), a_.data(), b_.data(), whole.columns.values + 1, starts.front()}, events, meter) {}
 
 private:
-    // The values that some operation looks for, and one for all the others.
+    // Each value that an operation tests for, and one that represents all others.
     std::vector<int32_t> found(const RegisterModel& whole) const {
         const int32_t values = whole.columns.values;
         std::vector<int32_t> found{values};
@@ -124,7 +125,7 @@ public:
     RegisterModel model;
 };
 
-// Any model: operations with the same code step alike. A step that is not in the table yet is asked for.
+// Any model, as a memoized transition table. Operations with the same code share transitions; `ask` computes new ones.
 class TableModel {
 public:
     static constexpr bool is_register = false, reads_stay = false, has_parts = false;

@@ -6,7 +6,7 @@
 
 namespace splitbrain {
 
-// What the instructions do is said in models/bytecode.py.
+// models/bytecode.py defines the instructions.
 enum Do : int64_t { is, isnt, where, least, most, put, add, swap, append, take, drop, change, count, fail };
 
 struct Instruction {
@@ -15,10 +15,10 @@ struct Instruction {
     bool only_looks() const { return what <= most || what == fail; }
 };
 
-// A cell holds an integer, or a list, whose number is taken from this.
+// A cell holds an integer or a list. List number n is encoded as `empty_list - n`.
 constexpr int64_t empty_list = -(int64_t{1} << 62);
 
-// Programs and the first row as they come from Python: there, lists are meant by their place among `list_ends`.
+// The programs and the initial row as passed from Python. Here, a list's number is its index in `list_ends`.
 struct GivenPrograms {
     const int32_t* code;  // of each operation
     const int32_t* ends;  // of each code's instructions
@@ -30,10 +30,10 @@ struct GivenPrograms {
     const int32_t* list_ends;  // of each list's elements
     int32_t lists;
 
-    // Whether all that is read through these numbers is there.
+    // Whether all indices are in bounds.
     bool is_valid(int32_t operations, int64_t all_instructions, int64_t all_elements) const {
         const auto is_known = [&](int64_t value) { return value > empty_list || empty_list - value < lists; };
-        // Whether each ends where the one before it does or later, and the last one with the last element.
+        // Whether the end offsets never decrease, and the final one equals `last`.
         const auto rises = [](const int32_t* ends, int32_t size, int64_t last) {
             return std::is_sorted(ends, ends + size) && (!size || ends[0] >= 0) && (size ? ends[size - 1] : 0) == last;
         };

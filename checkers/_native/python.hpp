@@ -1,4 +1,4 @@
-// Connects the kernel to Python: buffers, the global lock, limits and exceptions.
+// Connects the kernel to Python: buffers, the GIL, limits and exceptions.
 #pragma once
 
 #include "../../splitbrain/support/python.hpp"
@@ -14,7 +14,7 @@ namespace splitbrain {
 
 using Clock = std::chrono::steady_clock;
 
-// Lets other threads run while it lives.
+// Releases the GIL for its lifetime.
 class WithoutGil {
 public:
     WithoutGil() : state_(PyEval_SaveThread()) {}
@@ -46,7 +46,7 @@ public:
         if (view_.obj) PyBuffer_Release(&view_);
     }
 
-    // `size` elements of `width` bytes, or any number of them if it is -1.
+    // Acquires the object's buffer, which must have `size` elements, or any number if `size` is -1.
     template <class Element>
     const Element* get(PyObject* object, Py_ssize_t size = -1) {
         if (PyObject_GetBuffer(object, &view_, PyBUF_SIMPLE) < 0) throw PythonError{};
@@ -67,7 +67,7 @@ private:
     Py_buffer view_{};
 };
 
-// Looks after the budget, after Ctrl-C, and after the byte that another thread may set to stop the search.
+// Checks the deadline, Ctrl-C, and the cancellation flag that another thread may set.
 class Watch {
 public:
     Watch(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
@@ -91,7 +91,7 @@ public:
     }
 
 private:
-    static constexpr double a_long_time = 1e9;  // seconds; more than that the clock could not hold
+    static constexpr double a_long_time = 1e9;  // seconds; longer limits could overflow the clock
 
     bool unlimited_;
     Clock::time_point deadline_;
@@ -106,7 +106,7 @@ struct Budget {
     PyObject* stop = nullptr;
 };
 
-// Runs the body without the GIL and within the budget. Why it came to no end, if it did not.
+// Runs the body without the GIL and within the budget. Returns why it was stopped, or Reason::none.
 template <class Body>
 Reason limited(const Budget& budget, Body body) {
     Buffer stop;
@@ -131,7 +131,7 @@ void unpack(PyObject* tuple, PyObject* (&items)[Size]) {
         if (!(items[i] = PyTuple_GetItem(tuple, static_cast<Py_ssize_t>(i)))) throw PythonError{};
 }
 
-// The values of a tuple in UTF-8, as long as the tuple lives. A value that is no such text has no data.
+// Returns UTF-8 views of a tuple's strings, valid for the tuple's lifetime. Other values get a null view.
 inline std::vector<std::string_view> texts_of(PyObject* values) {
     std::vector<std::string_view> texts(static_cast<size_t>(PyTuple_Size(values)));
     for (size_t i = 0; i < texts.size(); ++i) {
@@ -146,14 +146,14 @@ inline std::vector<std::string_view> texts_of(PyObject* values) {
     return texts;
 }
 
-// Columns on their way to Python.
+// Collects result columns as Python bytes objects.
 class Columns {
 public:
     ~Columns() {
         for (PyObject* column : columns_) Py_DecRef(column);
     }
 
-    // Add one, and release the vector.
+    // Adds a column, and frees the vector.
     template <class Element>
     void add(std::vector<Element>&& elements, Meter& meter, WithoutGil& gil) {
         Element* to = add_empty<Element>(elements.size(), gil);
@@ -164,7 +164,7 @@ public:
         std::vector<Element>().swap(elements);
     }
 
-    // Add those elements of a column that the numbers name.
+    // Adds a column with the elements at the given indices.
     template <class Element>
     void add_picked(const Element* column, const std::vector<int32_t>& numbers, Meter& meter, WithoutGil& gil) {
         Element* to = add_empty<Element>(numbers.size(), gil);
@@ -174,7 +174,7 @@ public:
         }
     }
 
-    // A tuple with the reason first.
+    // Returns the tuple (reason, *columns).
     PyObject* with(Reason reason) const {
         PyObject* tuple = PyTuple_New(static_cast<Py_ssize_t>(columns_.size() + 1));
         if (!tuple) return nullptr;

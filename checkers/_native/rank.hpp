@@ -1,4 +1,4 @@
-// From times to positions.
+// Converts timestamps to event positions.
 #pragma once
 
 #include <algorithm>
@@ -11,11 +11,11 @@
 
 namespace splitbrain {
 
-// The time of a return that never came.
+// The return time of a pending operation.
 constexpr int64_t no_time = std::numeric_limits<int64_t>::max();
 
-// Operations in the order of their calls, with the positions of these and of their returns among all. At the same time
-// calls come before returns, so that operations that only touch each other are concurrent.
+// Sorts operations by call, and numbers all calls and returns in time order. At equal times, calls come before returns,
+// so intervals that only touch are concurrent.
 class Ranked {
 public:
     std::vector<int32_t> order, call, ret;
@@ -58,7 +58,7 @@ private:
         int32_t operation;
     };
 
-    // By time, and as they were where that is the same: by digits, from the last one on.
+    // A stable LSD radix sort by time.
     void sort(std::vector<Entry>& entries) {
         const auto earlier = [this](const Entry& x, const Entry& y) {
             meter_.tick();

@@ -1,5 +1,5 @@
-// A second interpreter of programs, and a plain search. They check the results of the engines, so
-// they share only their input with them: no numbered states, no window, no tree of lists.
+// An independent program interpreter and a plain search, used to verify the engines' results. They share only the input
+// with the engines: no interned states, window or list trie.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ public:
         for (int32_t i = 0; i < given.width; ++i) set(cells_[i], given.row[i]);
     }
 
-    // Runs the program of an operation. If the operation is impossible, the state is of no further use.
+    // Runs an operation's program, and returns whether it is legal. If not, the state is left unspecified.
     bool apply(int32_t operation) {
         const int32_t code = given_->code[operation];
         for (int32_t at = code ? given_->ends[code - 1] : 0; at < given_->ends[code]; ++at) {
@@ -31,7 +31,7 @@ public:
         return true;
     }
 
-    // Appends bytes that are equal exactly for equal states.
+    // Appends a canonical encoding of the state.
     void write(std::string& bytes) const {
         for (const Cell& cell : cells_) {
             const int64_t head = cell.number - static_cast<int64_t>(cell.list.size());
@@ -97,7 +97,7 @@ private:
     std::vector<Cell> cells_;
 };
 
-// The search of Wing & Gong with Lowe's memory of configurations, as in Porcupine, for at most 64 operations.
+// Wing & Gong's search with Lowe's memoization, as in Porcupine, for at most 64 operations.
 class Orders {
 public:
     Orders(const GivenPrograms& given, const Times& times, uint64_t configurations, Meter& meter)
@@ -109,7 +109,7 @@ public:
         }
     }
 
-    // Whether the operations that are not done have an order. Throws Spent.
+    // Whether the operations outside the mask `done` can be linearized. Throws Spent.
     bool exist(uint64_t done = 0, size_t depth = 0) {
         if (!(required_ & ~done)) return true;
         if (!is_new(done, states_[depth])) return false;
@@ -126,12 +126,12 @@ public:
 private:
     static uint64_t bit(int32_t operation) { return uint64_t{1} << operation; }
 
-    // Two operations with one program can change places. So the one that is called and returns first may go first.
+    // Operations with the same program can be swapped, so the one that is called and returns first can go first.
     static bool is_earlier_twin(const GivenPrograms& given, const Times& times, int32_t x, int32_t y) {
         return x < y && given.code[x] == given.code[y] && times.call[x] <= times.call[y] && times.ret[x] <= times.ret[y];
     }
 
-    // False if the search has been here, with no other operations of unknown outcome used up than these.
+    // Records the configuration. Returns false if it was already visited with a subset of these pending operations.
     bool is_new(uint64_t done, const Object& state) {
         const uint64_t completed = done & required_;
         key_.assign(reinterpret_cast<const char*>(&completed), sizeof completed);
@@ -147,8 +147,8 @@ private:
 
     uint64_t left_, required_ = 0, bytes_ = 0;
     Meter& meter_;
-    std::vector<Object> states_;    // along the order that is being tried
-    std::vector<uint64_t> before_;  // for each operation, those that come before it
+    std::vector<Object> states_;    // the state at each depth of the current order
+    std::vector<uint64_t> before_;  // per operation: the mask of its predecessors
     std::unordered_map<std::string, std::vector<uint64_t>> seen_;
     std::string key_;
 };

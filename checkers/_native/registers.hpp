@@ -1,4 +1,4 @@
-// The registers in a history, one for each key, as columns. In Python what registers.py does.
+// Splits a history into one columnar register per key. engines/registers.py has the Python equivalent.
 #pragma once
 
 #include <vector>
@@ -8,17 +8,17 @@
 
 namespace splitbrain {
 
-// The columns of a history, and what is known of the numbers in them.
+// A history's columns, followed by lookup tables that are indexed by value number.
 struct HistoryColumns {
     int32_t size;
     const int32_t *f, *key, *input, *output, *call, *ret;
     const uint8_t* outcome;
 
-    // What an operation with that `f` does: a Kind, or something else for what is none of a register's.
+    // For an operation name: its Kind, or an out-of-range value if registers do not support it.
     const uint8_t* kind;
-    // The same number for the same value, from 0 on; 0 is the initial one.
+    // A canonical number that equal values share. The initial value is 0.
     const int32_t* same;
-    // Those of the two parts of a pair, -1 of other values.
+    // For a pair: the canonical numbers of its two parts. -1 for other values.
     const int32_t *first, *second;
     // Whether the value is false (0), true (1), or neither.
     const uint8_t* truth;
@@ -32,21 +32,21 @@ struct HistoryColumns {
     }
 };
 
-// Without failures, which did not happen, and without reads that nobody answered.
+// The concatenated columns of all registers, without failed operations and pending reads.
 class Registers {
 public:
-    // For each: where it ends in the columns, how many values it has, one row of its key, how many rows in all.
+    // Per register: its end in the columns, its number of values, one history row with its key, and its row count.
     std::vector<int32_t> ends, values, examples, sizes;
     std::vector<int32_t> rows, a, b, call, ret;
     std::vector<uint8_t> kind;
-    // False if an operation is not as it must be.
+    // False if an operation is malformed.
     bool well_formed = true;
 
     Registers(const HistoryColumns& given, int32_t numbers, Meter& meter)
         : given_(given), number_(static_cast<size_t>(numbers), -1), of_(static_cast<size_t>(numbers), -1) {
         const auto size = static_cast<size_t>(given.size);
         meter.hold(uint64_t{64} * size + uint64_t{12} * static_cast<uint64_t>(numbers));
-        // First the rows in their order, each put where its register has its place: then neither side jumps about.
+        // First distribute the rows to their registers in one pass, so that reads and writes of memory stay sequential.
         const std::vector<int32_t> own = register_of(meter);
         std::vector<int32_t> place{0};
         for (const int32_t rows_of_one : sizes) place.push_back(place.back() + rows_of_one);
@@ -74,13 +74,13 @@ public:
 private:
     enum Outcome : uint8_t { ok = 0, fail = 1 };
 
-    // What an operation found and left; -1 for neither.
+    // `found` is the value read and `left` the value written, or -1 for none.
     struct Access {
         int32_t row, found, left, call, ret;
         Kind does;
     };
 
-    // For each key its register, by the order of first use; how many rows each has, and one of them.
+    // Returns each key's register, numbered in order of first use. Also fills `sizes` and `examples`.
     std::vector<int32_t> register_of(Meter& meter) {
         std::vector<int32_t> found(number_.size(), -1);
         for (int32_t row = 0; row < given_.size; ++row) {
@@ -95,7 +95,7 @@ private:
         return found;
     }
 
-    // The number of a value among those of this register.
+    // Maps a canonical value number to its number within register `one`.
     int32_t value(int32_t same, size_t one) {
         if (same < 0) return -1;
         const auto at = static_cast<size_t>(same);
@@ -106,7 +106,7 @@ private:
         return number_[at];
     }
 
-    // Whether the operation matters, and what it does.
+    // Decodes a row into `access`. Returns false if the operation is irrelevant or malformed.
     bool take(int32_t row, Access& access) {
         const uint8_t does = given_.kind[given_.f[row]], outcome = given_.outcome[row];
         const int32_t input = given_.input[row], output = given_.output[row];

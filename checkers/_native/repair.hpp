@@ -1,4 +1,4 @@
-// Searching by repair: a single order, which is mended where it gets stuck.
+// A local search that builds one order and repairs it when stuck.
 #pragma once
 
 #include <algorithm>
@@ -9,15 +9,15 @@
 
 namespace splitbrain {
 
-// Finds linearizations of registers whose values come again, with many operations open at once. There the other searches
-// go back to the last choice, and try all that is alike, while what was wrong is a hundred choices ago: the only write of a
-// value was used up before somebody called who had to find it.
+// Suits registers with repeated values and high concurrency. There, backtracking revises the latest choice, although
+// the mistake may be a hundred choices back: for example, the only write of a value was used before the call of its
+// reader.
 //
-// So this one takes an operation when another returns that needs it, without looking ahead; asks, where there is none
-// left to take, which choices stand in the way; changes one of these; and goes on from there. What it has learned is kept
-// as a plan for each operation: to wait, or to hurry. Now and then it plans some at random, or it would run in circles.
+// This search takes (linearizes) an update only when a returning operation, the target, needs it. If no suitable update
+// is left, it finds the earlier choices that block the target, changes one, and resumes from there. Each operation has
+// a plan: to wait until some position, or to hurry. Random changes to plans prevent cycles.
 //
-// It never finds that there is no linearization.
+// It can find a linearization, but cannot prove that none exists.
 class Repair {
 public:
     Repair(const RegisterModel& model, const Events& events, Meter& meter)
@@ -32,7 +32,7 @@ public:
         }
     }
 
-    // Whether it has found a linearization. If not, by `limit` configurations, it can be called again.
+    // Starts or resumes the search. Returns true on success, or false after `limit` configurations in total.
     bool run(uint64_t limit) {
         const auto end = static_cast<int32_t>(events_.size());
         while (position_ < end) {
@@ -72,23 +72,23 @@ public:
 
 private:
     struct Plan {
-        int32_t called = 0, returns = never;  // the places of its events
-        int32_t waits = 0;                    // it is not taken before this place
-        bool hurries = false;                 // it is taken as soon as it does no harm
-        size_t step = 0;                      // its place among those taken, if it is there
+        int32_t called = 0, returns = never;  // the positions of its events
+        int32_t waits = 0;                    // the earliest position at which it may help a target
+        bool hurries = false;                 // whether it is taken at the first harmless opportunity
+        size_t step = 0;                      // its index in `taken_`, if it is taken
     };
 
     struct Step {
         int32_t operation, value, position;
     };
 
-    // What to plan anew, and from where on: the steps from `first` to `last` make way; if there are none, the target hurries.
+    // Rewind to `position` and reschedule the steps [first, last). If that range is empty, the target hurries instead.
     struct Change {
         int32_t position;
         size_t first, last;
     };
 
-    // --- the operations that are open, in a ring from `head_` on, which is put back as it was when events are undone ---
+    // --- the open operations: a circular linked list with the sentinel `head_`, restored when events are undone ---
 
     void open(int32_t operation) {
         previous_[operation] = previous_[head_];
@@ -130,7 +130,7 @@ private:
         return (model_.is_pure(operation) || hurries) && is_possible(operation);
     }
 
-    // Take the operation, and all that are welcome after it.
+    // Takes the operation, followed by the reads and hurrying compare-and-sets that it enables.
     void take(int32_t operation) {
         while (operation != head_) {
             add(operation);
@@ -147,7 +147,7 @@ private:
         taken_.push_back({operation, columns_.step(value(), operation), position_});
     }
 
-    // Take the operation that returns now, after others where it needs them. Whether that was possible.
+    // Takes the target, after any updates that it needs. Returns whether that succeeded.
     bool lead_to(int32_t target) {
         while (!is_taken(target)) {
             int32_t next = target;
@@ -163,8 +163,8 @@ private:
         return true;
     }
 
-    // The first of the fewest operations after which the target is possible. `helpers_` are then the target, and all that
-    // could be of use if only they were possible themselves.
+    // Returns the first operation of the shortest legal sequence that ends with the target, or `head_`. Sets `helpers_`
+    // to the target and the updates that would lead to it if they were legal.
     int32_t first_towards(int32_t target) {
         helpers_.assign(1, target);
         if (is_possible(target)) return target;
@@ -187,9 +187,9 @@ private:
 
     bool leads(int32_t operation, int32_t next) const { return columns_.step(columns_.b[operation], next) >= 0; }
 
-    // --- where it is stuck ---
+    // --- repairing a stuck order ---
 
-    // Plan something anew that stands in the way of the operation that returns now, and go back to where it matters.
+    // Changes the plan of an operation that blocks the target, and rewinds to where the change takes effect.
     void mend(int32_t target) {
         const int32_t called = plans_[target].called;
         changes_.clear();
@@ -215,7 +215,7 @@ private:
         go_back(change.position);
     }
 
-    // An operation that would be of use now, but was taken before the target was called, could have waited.
+    // Proposes delaying the operation if it would help the target, but was taken before the target's call.
     void blame_early(int32_t operation, int32_t called) {
         if (model_.is_pure(operation) || !is_taken(operation)) return;
         const size_t step = plans_[operation].step;
@@ -225,8 +225,8 @@ private:
             changes_.push_back({taken_[step].position, step, step + 1});
     }
 
-    // The value was there already. If that was after the call, a compare-and-set could have hurried. If it was before,
-    // those that came between could have waited, or come earlier.
+    // Proposes a change if the register held the target's expected value earlier. If it did so after the target's call,
+    // a compare-and-set can hurry. Otherwise, the operations that overwrote the value can wait or move earlier.
     void blame_what_came_between(int32_t target) {
         const int32_t called = plans_[target].called, wanted = columns_.a[target];
         const auto had_it = [wanted](const Step& step) { return step.value == wanted; };
@@ -236,7 +236,7 @@ private:
             if (!plans_[target].hurries) changes_.push_back({called, 0, 0});
             return;
         }
-        auto later = call;  // the first of those that came between
+        auto later = call;  // becomes the step that overwrote the value
         int32_t open_since = 0;
         for (; later != taken_.cbegin() && !had_it(*(later - 1)); --later) {
             const int32_t operation = (later - 1)->operation;
@@ -250,7 +250,7 @@ private:
         if (first != later && first->position >= open_since) changes_.push_back({first->position, at(later), at(call)});
     }
 
-    // Go back, seldom far, and let some of the operations that are open there hurry, and others wait.
+    // Rewinds by a random, usually short distance, and randomizes the plans of the operations open there.
     void plan_at_random() {
         const uint32_t most = 1u << random_() % 7;
         go_back(std::max<int32_t>(0, position_ - 1 - static_cast<int32_t>(random_() % most)));
@@ -281,7 +281,7 @@ private:
     const int32_t head_;
     std::vector<Plan> plans_;
     std::vector<int32_t> next_, previous_;
-    std::vector<size_t> taken_before_;  // each event
+    std::vector<size_t> taken_before_;  // per event: the number of operations taken before it
     std::vector<Step> taken_;
     std::vector<int32_t> free_, helpers_;
     std::vector<Change> changes_;

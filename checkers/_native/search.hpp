@@ -1,5 +1,5 @@
-// The general engine: depth first, by repair and breadth first in turns, so that it is never much slower than the best of
-// them.
+// The WGL search. Depth-first, repair and breadth-first strategies take turns, so it is never much slower than the best
+// of them. engines/python/wgl.py is the Python equivalent, and defines the terms.
 #pragma once
 
 #include <algorithm>
@@ -14,8 +14,7 @@
 
 namespace splitbrain {
 
-// Which way to search: all in turns, with a look at segments; or one alone. And which one gave an answer. A repair is for
-// registers only.
+// A search strategy, as `SearchMethod` in Python. `all` alternates between the others. `repair` is for registers only.
 enum class Way : int { all = 0, depth = 1, breadth = 2, segment = 3, repair = 4 };
 
 struct Answer {
@@ -23,16 +22,16 @@ struct Answer {
     Way way = Way::all;
     Reason reason = Reason::none;  // why it is unknown
     std::vector<int32_t> order;    // a linearization; if invalid, perhaps a partial one up to `operation`
-    int32_t operation = -1;        // that of the event reached, or at whose return there was no way to go on
-    int32_t since = -1;            // by a segment: that of the event from which on there is no order, whatever was before
-    std::vector<int32_t> states;   // breadth first, invalid: those that were possible just before that event
+    int32_t operation = -1;        // the operation at whose event the search stopped or failed
+    int32_t since = -1;            // segment: the operation whose event begins the failing segment
+    std::vector<int32_t> states;   // breadth, invalid: the possible states just before the failure
     uint64_t configurations = 0;
 };
 
 template <class Model>
 class Search {
 public:
-    // `patience`: how many configurations to hold before the first look at a segment.
+    // `patience` is the number of configurations without progress before the first segment check.
     Search(Model& model, const Events& events, const Layout& layout, unsigned rules, Way way, uint64_t patience,
            Meter& meter)
         : model_(model), events_(events), layout_(layout), rules_(rules), way_(way), share_(10'000 + events.size()),
@@ -59,9 +58,9 @@ public:
     }
 
 private:
-    static constexpr int32_t narrowest = 16;  // segment, in events
+    static constexpr int32_t narrowest = 16;  // the width of the first segment, in events
 
-    // Shares double; none is larger than what is left.
+    // Each strategy's budget doubles every round, within the overall limit.
     void run_by_turns() {
         for (uint64_t share = share_; used() < limit_; share *= 2) {
             if (tries(Way::depth) && run_deep(std::min(share, limit_ - used() + depth_.configurations()))) return;
@@ -81,7 +80,7 @@ private:
             if (outcome != Outcome::unknown) return is_answer(outcome, Way::depth);
             if (depth_.configurations() >= limit) return false;
             if (is_refuted()) return is_answer(Outcome::invalid, Way::segment);
-            // A repair never takes more steps than this way has taken by then.
+            // Repair may take only as many steps as the depth-first search has taken so far.
             if (run_repair(std::min(depth_.configurations(), limit_ - used() + repaired()))) return true;
         }
     }
@@ -120,9 +119,9 @@ private:
         return true;
     }
 
-    // Whether events around that at which the search is stuck have no order, whatever was before. A few first, then more
-    // of them, as long as these are soon seen to have one. The effort grows with patience, so that all of this takes no
-    // longer than the search does.
+    // Whether the events around the stall are non-linearizable from every state. The segment doubles in width as long
+    // as it is found linearizable. The budget grows with `patience_`, so these checks cost no more than the main
+    // search.
     bool is_refuted() {
         if constexpr (Model::has_parts) {
             const uint64_t most = std::min(in_segments_ + 500 + patience_, in_segments_ + limit_ - used());
@@ -135,8 +134,8 @@ private:
         return false;
     }
 
-    // Whether so many events around that at which the search is stuck have an order from any state; unknown, too, where
-    // others may go wrong before them.
+    // Checks one segment around the stall. Also returns `unknown` if the first failing event is needed, and the
+    // segment's failure may not be the first.
     Outcome look_at(int32_t width, uint64_t configurations) {
         const int32_t stuck = depth_.deepest();
         const Segment segment(model_, events_, layout_, stuck, width, meter_);
@@ -150,7 +149,7 @@ private:
         in_segments_ += search.configurations();
         if (outcome != Outcome::invalid) return outcome;
         const int32_t operation = segment.numbers[~events[search.position()]];
-        // Without looking ahead, all before the event at which the search is stuck is linearizable.
+        // Without lookahead, the events before the stall are linearizable, so a failure at the stall is the first one.
         if (!(rules_ & live) && layout_.returns[operation] != stuck) return Outcome::unknown;
         answer_.operation = operation;
         answer_.since = operation_of(segment.begin);
@@ -172,7 +171,7 @@ private:
     const Way way_;
     const uint64_t share_;
     uint64_t patience_, limit_ = 0, in_segments_ = 0;
-    std::function<uint64_t()> in_segment_;  // how much memory it holds
+    std::function<uint64_t()> in_segment_;  // reports the memory use of the running segment search
     Meter& meter_;
     DepthFirst<Model> depth_;
     BreadthFirst<Model> breadth_;
@@ -186,7 +185,7 @@ struct Options {
     unsigned long long patience = 0, configurations = 0;
 };
 
-// `make` makes the model from the events.
+// Runs the search. `make` builds the model from the events.
 template <class MakeModel>
 void search_events(const Times& times, MakeModel make, const Options& options, Meter& meter, Answer& answer) {
     const Events events = events_of(times, meter);

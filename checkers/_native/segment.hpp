@@ -1,4 +1,4 @@
-// A part of a history that must have an order by itself.
+// Extracts a segment of a history for a separate check.
 #pragma once
 
 #include <algorithm>
@@ -8,13 +8,12 @@
 
 namespace splitbrain {
 
-// Events around one at which a search is stuck. If the history is linearizable, then so is the segment from some state:
-// take what a linearization holds after the moment at which the segment begins, and before that at which it ends.
-// Operations that were open at either moment may be missing there, so they are pending in the segment if they can change
-// the state, and left out of it if not.
+// The events around the point where a search is stuck. If the history is linearizable, so is the segment from some
+// state: take the part of the linearization between the segment's boundaries. Operations that are open at a boundary
+// may fall outside that part. They are therefore pending in the segment if they are mutators, and omitted otherwise.
 class Segment {
 public:
-    // Some `width` events before `stuck`, and half as many after it. It begins where the fewest operations are open.
+    // Takes up to `width` events before `stuck`, and half as many after. Begins where the fewest mutators are open.
     template <class Model>
     Segment(const Model& model, const Events& events, const Layout& layout, int32_t stuck, int32_t width, Meter& meter) {
         const auto changes = [&](int32_t operation) { return !model.is_pure(operation); };
@@ -43,7 +42,7 @@ public:
 
     Times times() const { return {static_cast<int32_t>(numbers.size()), call_.data(), ret_.data()}; }
 
-    int32_t begin = 0;             // the first of its events
+    int32_t begin = 0;             // the position of its first event
     std::vector<int32_t> numbers;  // of its operations, in the whole history
 
 private:

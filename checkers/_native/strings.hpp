@@ -1,7 +1,7 @@
 // Finds the linearization of a string whose texts are written once. The method is that of specialized/strings.py.
 //
-// The answers force one order. This code builds that order without looking for contradictions, and the verifier accepts
-// or rejects it. Python judges a string that gets no order here, and names the anomaly.
+// The responses force one order. This code builds it without looking for contradictions, and the verifier accepts or
+// rejects it. If no order is found here, the Python engine checks the string and names the anomaly.
 #pragma once
 
 #include <algorithm>
@@ -13,13 +13,13 @@
 
 namespace splitbrain {
 
-// The columns of a history without its failures, key after key. `texts` are its values, of which the first is None.
+// A history's columns without failures, grouped by key. `texts` are its values; value 0 is None.
 struct StringHistory {
     const uint8_t* outcome;
     const int32_t *f, *input, *output, *call, *ret, *rows;
     std::vector<std::string_view> texts;
 
-    // Reads the operations of one key. False if an answer that counts is no text.
+    // Reads the operations of one key. Returns false if a relevant response is not a string.
     bool read(int32_t begin, int32_t size, StringColumns& into, Meter& meter) const {
         into.times = {size, call + begin, ret + begin};
         into.does.resize(size), into.written.resize(size), into.found.resize(size);
@@ -41,13 +41,13 @@ class Strings {
 public:
     Strings(const StringColumns& given, Meter& meter) : given_(given), times_(given.times), meter_(meter) {}
 
-    // To be asked first.
+    // Must be called before `run`.
     bool applies() {
         meter_.hold(uint64_t{96} * static_cast<uint64_t>(times_.size));
         return index_texts();
     }
 
-    // Whether `order` is a verified linearization.
+    // Builds `order`, and returns whether it is a verified linearization.
     bool run() {
         for (const bool forward : {true, false})
             if (arrange(forward) && is_linearization(given_, order, meter_)) return true;
@@ -63,7 +63,7 @@ private:
     // A put, with the appends to its text and the reads of these strings. The last block has no put.
     struct Block {
         Text longest;
-        int32_t first = never, last = -1;  // return and call
+        int32_t first = never, last = -1;  // the earliest return and the latest call
     };
 
     // The block of an operation, and the length of the string after it.
@@ -114,7 +114,7 @@ private:
         return first == nobody || given_.does[first] == StringColumns::put ? first : times_.size;
     }
 
-    // False if an answer cannot be cut into texts.
+    // Builds `order`. Returns false if a response cannot be split into written texts.
     bool arrange(bool forward) {
         std::vector<Block> blocks = filled(static_cast<size_t>(times_.size) + 1, Block{}, meter_);
         std::vector<Place> places = filled(times_.size, Place{}, meter_);
@@ -141,7 +141,7 @@ private:
         order.clear();
         blocks.back().first = -1;
         for (int32_t i = 0; i < times_.size; ++i) {
-            if (places[i].block == nobody) {  // a write that was never read, or a read without an answer
+            if (places[i].block == nobody) {  // a write that was never read, or a pending read
                 if (times_.pending(i)) continue;
                 places[i].block = i;
             }
@@ -163,7 +163,7 @@ private:
     const StringColumns& given_;
     const Times& times_;
     Meter& meter_;
-    std::vector<int32_t> writers_;  // by the hash of their texts
+    std::vector<int32_t> writers_;  // hash table of operations, keyed by the text that they write
     std::vector<size_t> lengths_;   // of all texts, the longest first
 };
 

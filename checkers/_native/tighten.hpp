@@ -1,4 +1,4 @@
-// Smaller register histories with the same answer: what cannot matter is left out, intervals shrink to what they can be.
+// Simplifies a register history without changing its verdict.
 #pragma once
 
 #include <algorithm>
@@ -10,14 +10,13 @@
 
 namespace splitbrain {
 
-// Two rules. First, a pending operation is left out if no operation that certainly happened, or may have, finds what it
-// wrote. Second, a value that only one operation can have written was written before anybody who found it had returned,
-// and was found after its writer was called. (etcd's robustness tests do the same with the help of a write-ahead log;
-// here the history itself is enough.)
+// First, omits each pending operation whose value no remaining operation can have read. Second, narrows intervals: a
+// value with only one possible writer was written before any of its readers returned, and read after that write was
+// called. etcd's robustness tests do the same using the write-ahead log; here the history is enough.
 class Tightened {
 public:
-    std::vector<int32_t> kept;       // the operations that are left, in their order
-    std::vector<int32_t> call, ret;  // of those
+    std::vector<int32_t> kept;       // the remaining operations, in their original order
+    std::vector<int32_t> call, ret;  // their narrowed intervals
 
     Tightened(const Register& columns, Meter& meter) : columns_(columns), times_(columns.times), meter_(meter) {
         meter.hold(32 * static_cast<uint64_t>(times_.size) + 16 * static_cast<uint64_t>(columns.values));
@@ -29,7 +28,7 @@ public:
         }
         find_sources();
         lower_returns();
-        const bool possible = raise_calls() && is_possible();  // if not, the engine will find out
+        const bool possible = raise_calls() && is_possible();  // If not, the engine will report the violation.
         kept.reserve(times_.size), call.reserve(times_.size), ret.reserve(times_.size);
         for (int32_t i = 0; i < times_.size; ++i) {
             meter.tick();
@@ -48,8 +47,8 @@ private:
 
     void keep_observed() {
         keep_ = filled<bool>(times_.size, true, meter_);
-        std::vector<int32_t> last_found = filled<int32_t>(columns_.values, -1, meter_);  // when it last returned
-        std::vector<int32_t> first = filled<int32_t>(columns_.values, nobody, meter_);   // pending writers of each
+        std::vector<int32_t> last_found = filled<int32_t>(columns_.values, -1, meter_);  // latest reader return
+        std::vector<int32_t> first = filled<int32_t>(columns_.values, nobody, meter_);   // list of pending writers
         std::vector<int32_t> next = filled<int32_t>(times_.size, nobody, meter_);
         int32_t last_differs = -1;
         for (int32_t i = 0; i < times_.size; ++i) {
@@ -81,7 +80,7 @@ private:
         }
     }
 
-    // For each operation that found a value, the only operation that can have written it.
+    // Maps each read and compare-and-set to the writer of the value that it saw, if that writer is unique.
     void find_sources() {
         constexpr int32_t several = -2;
         std::vector<int32_t> writer = filled<int32_t>(columns_.values, nobody, meter_);
@@ -108,7 +107,7 @@ private:
             meter_.tick();
             return ret_[x] < ret_[y];
         });
-        // In this order none is lowered twice, and the walk ends on circles too.
+        // In this order no return is lowered twice, and the walk terminates even on cycles.
         for (int32_t operation : by_return)
             for (int32_t i = operation; source_[i] != nobody && ret_[source_[i]] > ret_[i]; i = source_[i]) {
                 meter_.tick();
@@ -116,7 +115,7 @@ private:
             }
     }
 
-    // False where operations need each other in a circle.
+    // Moves each call forward to at least its source's call. Returns false if the sources form a cycle.
     bool raise_calls() {
         enum Mark : uint8_t { untouched, under_way, done };
         std::vector<uint8_t> mark = filled<uint8_t>(times_.size, untouched, meter_);

@@ -10,7 +10,7 @@
 
 namespace splitbrain {
 
-// An event is an operation's number for its call, and the complement of that for its return.
+// An event is `n` for the call of operation n, or `~n` for its return.
 using Events = std::vector<int32_t>;
 
 inline int32_t last_position(const Times& times, Meter& meter) {

@@ -1,4 +1,4 @@
-// Whether an order of operations is a linearization: shares nothing with the engines.
+// Verifies that an order of operations is a linearization, independently of the engines.
 #pragma once
 
 #include <string>
@@ -9,8 +9,8 @@
 
 namespace splitbrain {
 
-// It is if every completed operation occurs once and others at most once, no operation comes after one that was called
-// when it had returned, and each is possible. `apply` carries one operation out, and returns whether it was possible.
+// The order must contain each completed operation once and each pending one at most once, respect real time, and be
+// legal. `apply` executes one operation, and returns whether it was legal.
 template <class Apply>
 bool is_linearization(const Times& times, const int32_t* order, size_t size, Meter& meter, Apply apply) {
     std::vector<bool> seen = filled<bool>(times.size, false, meter);

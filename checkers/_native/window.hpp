@@ -1,4 +1,5 @@
-// One configuration of a search, the operations that are open around it, and the rules by which it goes on.
+// The search's current configuration, its open operations, and the pruning rules. engines/python/configurations.py
+// defines the terms and justifies each rule.
 #pragma once
 
 #include <algorithm>
@@ -8,13 +9,13 @@
 
 namespace splitbrain {
 
-// Just-in-time linearization (Lowe, "Testing for linearizability", 2017) in a window: a configuration is a state, a
-// mask of those open operations that are linearized, and how often each class of pending operations was used. An open
-// operation has a slot in the mask from its call to its return, so a mask is as wide as the concurrency.
+// Just-in-time linearization (Lowe, "Testing for linearizability", 2017). A configuration consists of a state, a mask
+// of the linearized open operations, and the number of pending operations used from each class. An operation owns its
+// mask slot only from its call to its return, so the mask is as wide as the concurrency.
 template <class Model>
 class Window {
 public:
-    // An open operation's number, or the complement of a class of pending ones.
+    // The number of an open operation, or `~c` for the pending class c.
     using Choice = int32_t;
 
     Window(Model& model, const Events& events, const Layout& layout, unsigned rules)
@@ -66,17 +67,17 @@ public:
         in[layout.slot[operation] >> 6] &= ~(uint64_t{1} << (layout.slot[operation] & 63));
     }
 
-    // Rule G: an operation that changes no state is linearized as soon as it is possible.
+    // Rule GREEDY: linearize a read-only operation as soon as it is legal.
     void absorb(int32_t operation) {
         if (!(rules & greedy) || layout.slot[operation] < 0 || !model.is_pure(operation)) return;
         if (model.step(state, operation) == state) linearize(operation);
     }
 
-    // The ways to go on towards the return of `target`, the most promising last. Gives how many of the first are pending
-    // operations that do not help it.
+    // Appends the possible next operations on the way to `target`, the most promising last. Returns the number of
+    // unlikely choices, all pending, at the start of the appended range.
     size_t choices(int32_t position, int32_t target, std::vector<Choice>& found) {
         candidates_.clear();
-        const bool pure_never = model.reads_stay && (rules & greedy);  // they are absorbed where they are possible
+        const bool pure_never = model.reads_stay && (rules & greedy);  // Legal reads are already linearized.
         for (int i = 0; i < words(); ++i) {
             for (uint64_t left = open_[i] & ~mask[i] & ~(pure_never ? open_pure_[i] : 0); left; left &= left - 1)
                 consider(position, target, occupant_[64 * i + __builtin_ctzll(left)]);
@@ -93,7 +94,7 @@ public:
         return first_open - first - (first_open > first && !is_helped && promote(target, found, first));
     }
 
-    // Take the choice; what is linearized is added to `order`.
+    // Applies the choice, and appends the linearized operations to `order`.
     void apply(int32_t position, Choice choice) {
         const int32_t operation = choice < 0 ? layout.members[~choice][used[~choice]] : choice;
         const int32_t next = model.step(state, operation);
@@ -122,7 +123,7 @@ public:
 
 private:
     struct Candidate {
-        bool helps;  // after it the target is possible
+        bool helps;  // whether it is the target, or makes the target legal
         int32_t returns;
         int32_t operation;
 
@@ -163,7 +164,7 @@ private:
         candidates_.push_back({helps, operation == target ? -1 : layout.returns[operation], operation});
     }
 
-    // Rule S: of operations that differ in nothing but time, the one that returns first is enough.
+    // Rule SYMMETRY: among identical operations, try only the one that returns first.
     bool is_first_of_its_kind(size_t i) const {
         for (size_t j = 0; j < candidates_.size(); ++j) {
             const int32_t x = candidates_[i].operation, y = candidates_[j].operation;
@@ -172,7 +173,7 @@ private:
         return true;
     }
 
-    // Whether a pending operation can lead to anything that is not possible without it.
+    // Whether the next pending operation of class `c` is legal, changes the state, and is not pruned.
     bool is_useful(int32_t position, int32_t c) {
         const int32_t operation = layout.members[c][used[c]];
         const int32_t next = model.step(state, operation);
@@ -183,8 +184,8 @@ private:
         return !(rules & live) || !is_doomed(position, operation, next);
     }
 
-    // Whether anybody may observe the value before the return that is waited for: if not, the next to act on it
-    // overwrites it blindly, or what observes it can wait, and the pending operation with it.
+    // Whether any operation can observe the value before the target returns. If not, a pending write of it would be
+    // overwritten blindly, or can be postponed together with its observer.
     bool is_wanted(int32_t value) const {
         const Outlook& outlook = model.outlook;
         if (outlook.any_differs || outlook.pending_taker[value]) return true;
@@ -194,7 +195,7 @@ private:
         });
     }
 
-    // Rule L: the operation overwrites a value that somebody must still find, and that nobody can bring back.
+    // Rule LIVE: whether the operation overwrites a value that must still be observed and cannot be restored.
     bool is_doomed(int32_t position, int32_t operation, int32_t next) const {
         if constexpr (Model::is_register) {
             if (next == state) return false;
@@ -214,7 +215,7 @@ private:
         return false;
     }
 
-    // Rule D: before a blind write come those open ones whose value nobody will find but reads open now, with these.
+    // Rule DEAD: before a blind write, linearize the open writes that only open reads can observe, with those reads.
     void squeeze_in(int32_t position, int32_t write_operation) {
         if constexpr (Model::is_register) {
             const Register& columns = model.columns;
@@ -240,7 +241,7 @@ private:
             }
     }
 
-    // Whether there was one.
+    // Moves a pending choice that enables the target to the end, where it is tried first. Returns whether one exists.
     bool promote(int32_t target, std::vector<Choice>& found, size_t first) {
         if constexpr (Model::is_register) {
             for (size_t i = found.size(); i-- > first;) {
@@ -257,8 +258,8 @@ private:
     }
 
     const int words_;
-    std::vector<int32_t> occupant_;    // of each slot
-    std::vector<uint16_t> available_;  // how many of each class have been called
+    std::vector<int32_t> occupant_;    // per slot: its operation
+    std::vector<uint16_t> available_;  // per class: the number of operations called so far
     std::vector<uint64_t> open_, open_pure_;
     std::vector<Candidate> candidates_;
 };

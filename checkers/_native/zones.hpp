@@ -1,12 +1,13 @@
-// Registers whose values are written once: in linear time.
+// Checks registers with uniquely written values, in linear time.
 //
-// Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, extended to successful
-// compare-and-sets. A value written by a compare-and-set was held at once after the value it took the place of. So all
-// values fall into blocks: a blind write (or the initial value) and the compare-and-sets that follow from it, with the
-// reads of each value, in an order that is forced. A block reaches from `first`, the first return in it, to `last`, the
-// last call. Where first < last it holds the register all that time (forward); otherwise some moment between last and
-// first is enough (backward). The history is linearizable exactly if each block is consistent in itself, no two
-// forward ones overlap, and no backward one lies inside a forward one.
+// This extends Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4, to successful
+// compare-and-sets. A value's taker is the compare-and-set that replaced it. A block consists of a blind write (or the
+// initial value), the chain of takers that follows it, and the reads of these values. Its internal order is forced.
+//
+// Let `first` be a block's earliest return, and `last` its latest call. If first < last, the block is forward: it holds
+// the register throughout that interval. Otherwise it is backward, and needs only one instant between last and first.
+// The history is linearizable if and only if each block is internally consistent, no two forward blocks overlap, and no
+// backward block lies inside a forward one.
 #pragma once
 
 #include <algorithm>
@@ -25,8 +26,8 @@ class Zones {
 public:
     Zones(const Register& columns, Meter& meter) : columns_(columns), times_(columns.times), meter_(meter) {}
 
-    // Decides, and gives a linearization if there is one. Not applicable where a value is written twice, where a
-    // compare-and-set leaves what it found, or where one that answered False cannot be placed.
+    // Checks the register, and fills `order` if it is valid. Inapplicable if a value is written twice, a
+    // compare-and-set keeps its value, or one that returned false fits nowhere in the order.
     ZonesOutcome run() {
         meter_.hold(36 * static_cast<uint64_t>(times_.size) + 20 * static_cast<uint64_t>(columns_.values));
         if (!find_writers()) return ZonesOutcome::inapplicable;
@@ -43,7 +44,7 @@ private:
     static constexpr int32_t nobody = -1;
 
     struct Block {
-        int32_t root;  // the value
+        int32_t root;  // its first value
         int32_t first, last;
 
         bool is_forward() const { return first < last; }
@@ -68,7 +69,7 @@ private:
         return true;
     }
 
-    // Completed reads of each value, by call, one value after another.
+    // Groups the completed reads by value, each group in call order.
     void count_readers() {
         first_reader_ = filled<int32_t>(static_cast<size_t>(columns_.values) + 1, 0, meter_);
         for (int32_t i = 0; i < times_.size; ++i) {
@@ -89,7 +90,7 @@ private:
         }
     }
 
-    // A pending operation took effect exactly if its value was found by one that did.
+    // A pending operation counts as having taken effect if its value was seen by an operation that did.
     void include_pending() {
         included_ = filled<bool>(times_.size, false, meter_);
         std::vector<int32_t> found;
@@ -111,7 +112,7 @@ private:
         }
     }
 
-    // False where a value was found that nobody wrote, or was taken by two.
+    // Returns false if a value was seen but never written, or has two takers.
     bool find_takers() {
         taker_ = filled<int32_t>(columns_.values, nobody, meter_);
         for (int32_t value = 0; value < columns_.values; ++value) {
@@ -142,10 +143,10 @@ private:
             if (!walk(block)) return false;
             blocks_.push_back(block);
         }
-        return takers_ == 0;  // Any left would form a circle, each in need of what another one left.
+        return takers_ == 0;  // Any remaining takers form a cycle, in which each needs another's value.
     }
 
-    // The zone of a block; false where its operations are not possible in their order.
+    // Computes the block's `first` and `last`. Returns false if its forced order violates real time.
     bool walk(Block& block) {
         for (int32_t value = block.root;;) {
             const int32_t before = block.last;
@@ -167,12 +168,12 @@ private:
         }
     }
 
-    // Blocks in the order of their moments: a forward one at its start, a backward one at its start or, where a forward
-    // one covers that, after this.
+    // Emits the blocks by start position. A backward block that starts inside a forward one goes after it. Returns
+    // false if two blocks conflict.
     bool arrange_blocks() {
         sort_blocks();
         order.reserve(times_.size);
-        int32_t covered = -2;  // up to here, by the last forward block
+        int32_t covered = -2;  // the end of the latest forward block
         std::vector<int32_t> later;
         for (int32_t number : by_start_) {
             meter_.tick();
@@ -205,7 +206,7 @@ private:
         });
     }
 
-    // False if two blocks start at once.
+    // Returns false if two blocks have the same start.
     bool sort_by_counting(int64_t last) {
         std::vector<int32_t> at = filled<int32_t>(static_cast<size_t>(last) + 1, nobody, meter_);
         for (size_t i = 0; i < blocks_.size(); ++i) {
@@ -237,12 +238,12 @@ private:
         }
     }
 
-    // Put the compare-and-sets that answered False into the order, each at the first place where it is possible. False
-    // where this fails; another order might have room for it.
+    // Inserts each compare-and-set that returned false at its earliest legal index in the order. Returns false if one
+    // does not fit, although a different order might admit it.
     bool place_differing() {
         const size_t size = order.size();
         const auto ends = static_cast<int32_t>(size);
-        std::vector<std::pair<int32_t, int32_t>> returned;  // and the place after it
+        std::vector<std::pair<int32_t, int32_t>> returned;  // (return position, next index in `order`)
         std::vector<int32_t> held_until = filled<int32_t>(columns_.values, 0, meter_);
         std::vector<int32_t> held_from = filled<int32_t>(columns_.values, ends + 1, meter_);
         int32_t value = columns_.initial;
@@ -261,7 +262,7 @@ private:
             meter_.tick();
             return x < y;
         });
-        std::vector<std::pair<int32_t, int32_t>> insert;  // place and operation
+        std::vector<std::pair<int32_t, int32_t>> insert;  // (index in `order`, operation)
         std::vector<int32_t> by_return(differing_);
         std::sort(by_return.begin(), by_return.end(), [this](int32_t x, int32_t y) {
             meter_.tick();
@@ -292,7 +293,7 @@ private:
         return merge(insert);
     }
 
-    // Whether the order, with those inserted before their places, still keeps to real time.
+    // Inserts the operations before their indices, and returns whether the result respects real time.
     bool merge(const std::vector<std::pair<int32_t, int32_t>>& insert) {
         std::vector<int32_t> merged;
         merged.reserve(order.size() + insert.size());
@@ -318,9 +319,9 @@ private:
     const Times& times_;
     Meter& meter_;
     std::vector<int32_t> writer_, taker_;          // of each value
-    std::vector<int32_t> first_reader_, readers_;  // of each value, where its readers begin
+    std::vector<int32_t> first_reader_, readers_;  // per value: the offset of its reads in `readers_`
     std::vector<bool> included_;
-    std::vector<int32_t> differing_;  // compare-and-sets that answered False, by call
+    std::vector<int32_t> differing_;  // compare-and-sets that returned false, in call order
     std::vector<Block> blocks_;
     std::vector<int32_t> by_start_;
     int64_t takers_ = 0;
