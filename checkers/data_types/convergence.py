@@ -76,7 +76,8 @@ def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation])
 
 
 def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
+    writes = (each for each in operations if each.f == "write" and each.outcome != "fail")
+    written = {(canonical(each.key), canonical(each.input)) for each in writes}
     anomalies = [
         ValueAnomaly("value nobody wrote", each.output, (each,))
         for each in operations
@@ -104,13 +105,32 @@ def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]
                     (first, other),
                 )
             )
+    return anomalies or _lost_registers(operations, finals)
+
+
+def _lost_registers(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    """Find empty final reads after an acknowledged write. Any delete may win a conflict, so its key is skipped."""
+    clearable = set()
+    first_writes: dict[object, Operation] = {}
+    for each in operations:
+        if each.f == "delete" or (each.f == "write" and each.input is None):
+            clearable.add(canonical(each.key))
+        elif each.f == "write" and each.outcome == "ok":
+            first_writes.setdefault(canonical(each.key), each)
+
+    anomalies = []
+    for read in finals:
+        key = canonical(read.key)
+        write = first_writes.get(key)
+        if read.output is None and key not in clearable and write is not None and write.precedes(read):
+            anomalies.append(ValueAnomaly(f"missing at {format_model_value(read.input)}", write.input, (write, read)))
     return anomalies
 
 
 converged_register: Checker = _Converged(
     "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_wrong
 )
-"""Checks that all servers return the same value in their final read of each register."""
+"""Checks that all servers return the same value in their final read of each register, and have not lost it."""
 
 converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_wrong)
 """Checks the convergence of a replicated grow-only set, with the operations of sets.py."""
