@@ -31,7 +31,8 @@ class _CausalOrder:
             reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
             anomalies += [finding for read in reads for finding in _too_early(read, before)]
             count += len(reads)
-        return verdict(self.name, anomalies, f"{count} reads list every value after the values that caused it")
+        summary = f"{count} reads list every value after the values that caused it"
+        return verdict(self.name, anomalies, summary, unknown="" if count else "no read succeeded")
 
 
 def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:

@@ -1,0 +1,35 @@
+"""Agreement on an empty state, or the absence of reads, is not a pass."""
+
+import pytest
+
+from splitbrain import Budget, History, Operation
+from splitbrain.checkers.data_types.convergence import converged_register
+from splitbrain.checkers.streams.causal_order import causal_order
+
+
+def sequential_history(*steps):
+    operations = []
+    for index, (f, value, output, outcome) in enumerate(steps):
+        interval = {"call": 2 * index, "return_": None if outcome == "info" else 2 * index + 1}
+        fields = {"f": f, "key": "x", "input": value, "output": output, "outcome": outcome}
+        operations.append(Operation(index=index, process=index, **fields, **interval))
+    return History(operations)
+
+
+@pytest.mark.parametrize(
+    ("updates", "final", "validity"),
+    [
+        ([("write", 1, None, "ok")], 1, "valid"),
+        ([("write", 1, None, "ok")], None, "invalid"),
+        ([("write", 1, None, "info")], None, "valid"),
+        ([("write", 1, None, "fail")], 1, "invalid"),
+        ([("delete", None, None, "info"), ("write", 1, None, "ok")], None, "valid"),
+    ],
+)
+def test_servers_must_converge_on_a_possible_value(updates, final, validity):
+    history = sequential_history(*updates, ("read", "s1", final, "ok"), ("read", "s2", final, "ok"))
+    assert converged_register.check(history, Budget()).validity == validity
+
+
+def test_causal_order_needs_a_read():
+    assert causal_order.check(sequential_history(("add", 1, None, "ok")), Budget()).validity == "unknown"
