@@ -76,7 +76,7 @@ def test_the_weak_setting_of_the_page_fails(
     (pasted / "cut.json").write_text(plan)
     monkeypatch.chdir(pasted)
     assert main.run([*command.split(), "--seed", "1", "--quiet"]) == 1
-    assert "not linearizable: stale read" in capsys.readouterr().out
+    assert "INVALID  stale read" in capsys.readouterr().out
 
 
 def test_the_page_and_the_projects_are_one() -> None:

@@ -172,5 +172,5 @@ def bench_during(project: Project, family: str, *before: str, **fields: object) 
 def kill_with_guardian(bench: subprocess.Popen[bytes]) -> None:
     """Kill both, so that neither restores the cluster."""
     bench.send_signal(signal.SIGSTOP)
-    os.kill(int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"])), signal.SIGKILL)
+    os.kill(int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "cleanup_process"])), signal.SIGKILL)
     bench.kill()

@@ -18,7 +18,7 @@ bench=$(cat "$here/bench")
 case $HOW in
     "press Ctrl-C") kill -s INT "$bench" ;;
     "kill the bench") kill -s KILL "$bench" ;;
-    "kill both") kill -s STOP "$bench"; kill -s KILL "$(pgrep -P "$bench" -f guardian)" "$bench" ;;
+    "kill both") kill -s STOP "$bench"; kill -s KILL "$(pgrep -P "$bench" -f cleanup_process)" "$bench" ;;
     "fail after the effect" | "lose the connection") real "$@"; exit 255 ;;
 esac
 real "$@"

@@ -183,7 +183,7 @@ def bench_during(team: Project, fault: str) -> subprocess.Popen[bytes]:
 
 
 def guardian_of(bench: subprocess.Popen[bytes]) -> int:
-    return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"]))
+    return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "cleanup_process"]))
 
 
 def test_the_users_commands_are_undone_when_the_bench_is_terminated(team: Project) -> None:
