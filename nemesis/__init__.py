@@ -1,1 +1,1 @@
-"""The nemesis draws the faults of a run from its seed, and keeps them within the system's fault model."""
+"""The nemesis generates a run's faults from its seed, and injects them within the system's fault model."""

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class AffectedMessage(NamedTuple):
-    """A message of the class `type` that the message fault `unit` has hit. `sent` is in nanoseconds."""
+    """A message of class `type` that the fault with id `unit` affected. `sent` is in nanoseconds."""
 
     unit: int
     src: str

@@ -37,8 +37,8 @@ def format_fault_detail(detail: str) -> str:
     's1 → c0 s2 (one way)'
     """
     detail = _SIDES.sub(_as_sets, detail)
-    for recorded, shown in _PHRASES:
-        detail = re.sub(recorded, shown, detail)
+    for recorded, replacement in _PHRASES:
+        detail = re.sub(recorded, replacement, detail)
     return detail
 
 

@@ -1,4 +1,4 @@
-"""Counts and describes the effects of faults, and decides whether a run was inert."""
+"""Counts and describes the effects of faults, and detects runs in which no fault had an effect."""
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -14,7 +14,7 @@ from .topology import Grudge, sides
 
 
 def begin(unit: Unit, now: int) -> Effect:
-    """The effect of a unit that starts now: its nodes are counted, messages and what is done to processes not yet."""
+    """Create the effect of a fault that starts now. Nodes count at once; traffic and resource faults count later."""
     return Effect(
         unit=unit.fault.unit,
         family=unit.fault.family,
@@ -29,12 +29,12 @@ def begin(unit: Unit, now: int) -> Effect:
 
 
 def disturbing(faults: Iterable[Fault]) -> list[Fault]:
-    """The faults that disturb the system in the fault phase. The others test whether it serves after the heal."""
+    """Return the faults that disturb the system during the fault phase. The others test its recovery."""
     return [fault for fault in faults if not fault.after_heal and fault.family != "patient-clients"]
 
 
 def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
-    """Whether faults were planned and not one had an effect, although it could have. Without plan no run is inert."""
+    """Return whether disturbing faults were scheduled, but none had an effect or was `moot` (nothing to affect)."""
     counted = {fault.unit for fault in disturbing(faults)}
     others = {fault.unit for fault in faults} - counted
     return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
@@ -51,13 +51,13 @@ def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
 
 
 def detail(unit: Unit) -> str:
-    """The unit's targets in one phrase, such as `s1 | s2 s3 (halves)`."""
+    """Describe a fault's targets, as in `s1 | s2 s3 (halves)`. The history stores this text (see display.py)."""
     fault = unit.fault
     if unit.operation:
         return f"{unit.operation} {in_words(unit.input)}" if unit.input is not None else NO_TARGET
     if unit.amounts:
-        shown = [by(amount, fault.family) for amount in unit.amounts]
-        return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, shown, strict=True))
+        errors = [by(amount, fault.family) for amount in unit.amounts]
+        return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, errors, strict=True))
     if unit.nodes and unit.writes and fault.family in KILLS:
         return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
     if fault.family == "idle":
@@ -80,47 +80,47 @@ def detail(unit: Unit) -> str:
         return f"{cut(unit.grudge)} ({fault.shape or 'one way'})" + (" (rejecting)" if fault.reject else "")
     links = "all" if fault.on == "all" else len(unit.grudge)
     shape = "messages between servers" if fault.shape == "servers" else fault.shape
-    which = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""
+    message_filter = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""
     if fault.bandwidth:
-        return f"{fault.bandwidth / 1000:,.1f} kB/s{which} on {links} links"
+        return f"{fault.bandwidth / 1000:,.1f} kB/s{message_filter} on {links} links"
     if fault.jitter:
-        return f"{milliseconds(fault.delay)} ± {milliseconds(fault.jitter)}{which} on {links} links"
+        return f"{milliseconds(fault.delay)} ± {milliseconds(fault.jitter)}{message_filter} on {links} links"
     rate = f"{fault.rate:.1%}" if fault.rate else "all"
-    most = f" by up to {milliseconds(fault.delay)}" if fault.delay else ""
-    return f"{rate}{which}{most} on {links} links"
+    max_delay = f" by up to {milliseconds(fault.delay)}" if fault.delay else ""
+    return f"{rate}{message_filter}{max_delay} on {links} links"
 
 
 def _caught(fault: Fault) -> str:
-    """Such as: one answer to `POST /orders/#`, by 300 ms."""
-    what = "answer" if fault.shape == "replies" else "request"
-    share = f"{fault.rate:.0%} of the {what}s" if fault.rate else f"one {what}"
-    kind = f"{' to' * (what == 'answer')} `{fault.type}`" if fault.type else ""
+    """Describe a request fault: the share and type of the requests or responses that it affects, and its delay."""
+    noun = "answer" if fault.shape == "replies" else "request"
+    share = f"{fault.rate:.0%} of the {noun}s" if fault.rate else f"one {noun}"
+    kind = f"{' to' * (noun == 'answer')} `{fault.type}`" if fault.type else ""
     return share + kind + (f", by {milliseconds(fault.delay)}" if fault.delay else "")
 
 
 def by(amount: int, family: Family) -> str:
-    """How wrong a clock goes: `+0.5%` or `-20 ms`."""
+    """Format a clock's drift or jump, as in `+0.50%` or `-20 ms`."""
     if family == "clock.drift":
         return f"{amount / SECOND:+.2%}"
     return ("+" if amount > 0 else "-") + milliseconds(abs(amount))
 
 
 def milliseconds(time: int) -> str:
-    """A length of time (nanoseconds) in short, such as `3.7 ms`."""
+    """Format a duration in nanoseconds, as in `3.7 ms`."""
     return f"{time / MILLISECOND:.1f}".removesuffix(".0") + " ms"
 
 
 def in_words(given: Value) -> str:
-    """The input of an operation: `s1 s2` for a tuple."""
+    """Format an operation's input. A tuple becomes `s1 s2`."""
     return " ".join(map(str, given)) if isinstance(given, tuple) else str(given)
 
 
 @lru_cache(64)
 def cut(links: Grudge) -> str:
-    """Links (src, dst) that drop, in short: `s1 | s2 s3` for sides, `s2 s3 → s1` for one way, pairs otherwise."""
-    found = sides(links)
-    if found:
-        return " | ".join(" ".join(side) for side in found)
+    """Summarize cut links: `s1 | s2 s3` for a partition, `s2 s3 → s1` for a one-way cut, or else as pairs."""
+    components = sides(links)
+    if components:
+        return " | ".join(" ".join(side) for side in components)
     senders, receivers = sorted({src for src, _ in links}), sorted({dst for _, dst in links})
     if len(links) == len(senders) * len(receivers):
         return f"{' '.join(senders)} → {' '.join(receivers)}"
@@ -130,7 +130,7 @@ def cut(links: Grudge) -> str:
 
 
 def sentence(effect: Effect) -> str:
-    """One line, such as `partition s1 | s2 s3 (halves) from 1.200 s to 1.900 s: 34 messages dropped`."""
+    """Summarize an effect, as in `partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped`."""
     if effect.started is None:
         return f"{effect.family}: never fired"
     until = "on" if effect.stopped is None else f"to {effect.stopped / SECOND:.3f} s"

@@ -1,4 +1,4 @@
-"""`Fault` describes one fault as data: its kind, its targets, its start and its duration."""
+"""Faults as data: a scheduled `Fault` and its `Trigger`, the injected `Unit`, and the observed `Effect`."""
 
 from typing import TYPE_CHECKING, Final, Literal
 
@@ -18,7 +18,7 @@ TriggerEvent = Literal[
 ]  # fmt: skip
 
 OF_OUTAGE: Final = ("outage", "failover", "return")
-"""The moments in the course of an outage."""
+"""The trigger events that occur during an outage."""
 
 UNNUMBERED: Final = -1
 """The `unit` of a fault until a test numbers it."""
@@ -130,9 +130,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         ) -> None: ...  # fmt: skip
 
     def __post_init__(self) -> None:
-        """Convert the times of a handwritten fault, and raise UsageError for one that lacks its unit.
+        """Convert a handwritten fault's times to nanoseconds. Raise UsageError for a time that lacks its unit.
 
-        A numbered fault with whole numbers stays as it is, because a drawn or recorded time may be very short.
+        A numbered fault with integer times is left unchanged, because generated and recorded times may be very short.
         """
         times = (self.begins, self.lasts, self.delay, self.jitter, self.by, self.linger, self.timeout)
         if self.unit == UNNUMBERED or {*map(type, times)} != {int}:
@@ -142,10 +142,10 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     @property
     def begins(self) -> int:
-        """When it is injected, or its trigger begins to count (nanoseconds)."""
+        """The time at which the fault starts, or from which its trigger counts events (nanoseconds)."""
         return self.at.after if isinstance(self.at, Trigger) else self.at
 
-    # The field `delay` is part of the format of plans. These are its meanings where it does not delay traffic.
+    # `delay` is part of the stored format. These aliases name its meaning for faults that delay no traffic.
 
     @property
     def largest_jump(self) -> int:
@@ -174,12 +174,12 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     @property
     def in_first_start(self) -> bool:
-        """Whether it comes before the history begins."""
+        """Whether it occurs during the servers' first startup, before the history begins."""
         return isinstance(self.at, Trigger) and self.at.moment == "first_start"
 
     @property
     def in_outage(self) -> bool:
-        """Whether it waits for a moment in the course of an outage."""
+        """Whether an outage's start, failover or end triggers it."""
         return isinstance(self.at, Trigger) and self.at.moment in OF_OUTAGE
 
     @property
@@ -189,17 +189,17 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     @property
     def until_served(self) -> bool:
-        """Whether clients must be served while it is in force."""
+        """Whether clients must be served while it is active."""
         return self.until is not None and self.until.moment == "served"
 
     @property
     def ends(self) -> tuple[str, ...]:
-        """The selectors in `on`: one, or those of the senders and of the receivers."""
+        """The selectors in `on`: a single one, or the senders and receivers of `A > B`."""
         return tuple(selector.strip() for selector in self.on.split(">", 1))
 
     @property
     def refers_to(self) -> set[int]:
-        """The units that this fault follows or ends with, or by whose targets it chooses its own."""
+        """The ids of the faults to which its triggers and selectors refer."""
         triggers = [moment for moment in (self.at, self.until) if isinstance(moment, Trigger)]
         selectors = (*self.ends, *(trigger.node for trigger in triggers))
         units = (*(trigger.follows for trigger in triggers), *(reference_in(each).unit for each in selectors))
@@ -207,17 +207,17 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
 
 def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
-    """Turn these fields into nanoseconds."""
+    """Convert the named fields to nanoseconds, in place."""
     for name in names:
-        given = getattr(part, name)
-        if isinstance(given, Trigger):
-            _convert(given, TRIGGER_TIMES)
+        value = getattr(part, name)
+        if isinstance(value, Trigger):
+            _convert(value, TRIGGER_TIMES)
         else:
-            force_setattr(part, name, length_of(name, given))
+            force_setattr(part, name, length_of(name, value))
 
 
 class FaultLocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The point of a server's work at which a fault began (injection/point_kinds.py)."""
+    """The point in a server's execution at which a fault began (injection/point_kinds.py)."""
 
     server: str
     site: str
@@ -286,22 +286,22 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     place: FaultLocation | None = None
     losses: tuple[Loss, ...] = ()
     kind: str = ""
-    """The kind of request at which it was aimed."""
+    """The request type that the fault targeted."""
 
     @property
     def done(self) -> str:
-        """What it did in words, such as `3 nodes killed`."""
+        """A description of the effect, such as `3 nodes killed`."""
         if not self.count:
             return "no effect"
         if self.seen:
             return self.seen
-        words = FAMILIES[self.family].counts[self.count != 1]
-        return f"{self.count:,} {words.replace('message', 'packet') if self.packets else words}"
+        label = FAMILIES[self.family].counts[self.count != 1]
+        return f"{self.count:,} {label.replace('message', 'packet') if self.packets else label}"
 
 
 ANY_CLASS: Final = "*"
-"""The `type` of a fault of messages that is drawn when the fault begins, from the classes that were sent so far."""
+"""A `Fault.type` that is resolved when the fault starts, to a random message or request type sent so far."""
 NO_TARGET: Final = "no target"
-"""How the detail of a fault begins that found nobody to hit."""
+"""The start of `Effect.detail` for a fault that found no target."""
 BETWEEN_WRITES: Final = "between two writes"
-"""The words after the name of the server in the detail of such a kill."""
+"""The text that follows the server's name in `Effect.detail`, for a kill between two writes."""

@@ -26,7 +26,7 @@ NETWORK_EFFECTS: Final = frozenset({"network", "net", "latency", "delay", "slow"
 
 
 def closest_fault(name: str, known: Collection[str]) -> str:
-    """The fault that the user probably meant, or ""."""
+    """Return the fault that the user probably meant, or ""."""
     words = re.findall("[a-z]+", name.lower())
     if misspelled := get_close_matches(".".join(words), known, 1, 0.85):
         return misspelled[0]

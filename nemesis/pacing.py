@@ -5,23 +5,24 @@ from typing import Final
 from splitbrain.support.units import MILLISECOND
 
 SILENCE: Final = 500 * MILLISECOND
-"""Clients that nothing succeeds for this long are not served."""
+"""Clients count as unserved after this long without a successful operation."""
 TYPICAL: Final = 10
-"""Where operations are rare: how many may come without a success before clients are called not served."""
+"""The same threshold in invocation intervals. It applies if it is longer, as it is when operations are rare."""
 
 
 class FaultPacer:
-    """Sees to it that clients are served for a third of a run's fault phase at least.
+    """Paces faults so that clients are served for at least a third of the fault phase.
 
-    Faults go on while clients were served for almost as long as they were not; then all of them end, and the next ones
-    wait until it is as long. How much shorter it may be depends on how long the system took to serve again so far: this
-    is learnt in the run. Times are nanoseconds since its begin, `expected` is how long the phase is to take, `interval`
-    the mean time between two invocations.
+    Faults continue until the unserved time exceeds the served time by a margin. All of them then end, and new ones wait
+    until the served time has caught up. The margin shrinks with the longest recovery observed in the run.
+
+    Times are nanoseconds since the start of the run. `expected` is the planned length of the fault phase, and
+    `interval` the mean time between two invocations.
     """
 
     def __init__(self, expected: int, interval: int) -> None:
         self.waiting = True
-        """Whether faults have to wait: at first until clients are served at all."""
+        """Whether new faults must wait. Initially, they wait until clients are served."""
         self._expected = expected
         self._silence = max(SILENCE, TYPICAL * interval)
         self._recovery = expected // 6
@@ -30,11 +31,11 @@ class FaultPacer:
         self._ended: int | None = None
 
     def expect(self, recovery: int) -> None:
-        """It may take this long until the system serves again."""
+        """Raise the estimated recovery time to at least `recovery`."""
         self._recovery = max(self._recovery, recovery)
 
     def success(self, now: int) -> None:
-        """An operation has succeeded."""
+        """Record a successful operation."""
         if now - self._last <= self._silence:
             self._served += now - self._last
         elif self._ended is not None:
@@ -45,10 +46,10 @@ class FaultPacer:
 
     @property
     def until(self) -> int:
-        """When faults have to end if nothing succeeds before."""
-        spare = max(self._expected // 20, self._expected // 3 - self._recovery)
-        return max(self._last + self._silence, 2 * self._served + spare)
+        """The time at which the faults must end, unless an operation succeeds first."""
+        margin = max(self._expected // 20, self._expected // 3 - self._recovery)
+        return max(self._last + self._silence, 2 * self._served + margin)
 
     def end(self, now: int) -> None:
-        """All faults have been ended, to let clients be served."""
+        """Record that all faults were ended, so that clients can be served."""
         self.waiting, self._ended = True, now

@@ -1,8 +1,7 @@
-"""The shapes of partitions. Each shape decides which nodes drop the messages of which other nodes.
+"""Partition shapes. Each returns a *grudge*: the directed links that drop messages (topology.py).
 
-Shapes after Jepsen (`jepsen.nemesis`: halves, isolated node, bridge, majorities ring), with the clients as nodes: a
-client is cut off only where the shape says so, and otherwise reaches every server, so that an isolated primary can
-still be asked.
+The shapes follow Jepsen (`jepsen.nemesis`: halves, isolated node, bridge, majorities ring), but clients are nodes too.
+Unless a shape cuts its links, a client reaches every server, so that an isolated primary still gets requests.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -15,7 +14,7 @@ from .topology import Grudge, one_way, split
 
 
 class Nodes(Struct, frozen=True):
-    """The nodes that a partition is drawn among. `chosen` are those that the fault aims at, servers or clients."""
+    """The nodes to partition. `chosen` are the fault's targets, which may be servers or clients."""
 
     servers: tuple[str, ...]
     clients: tuple[str, ...]
@@ -31,8 +30,10 @@ class Nodes(Struct, frozen=True):
 class Shape:
     """A partition shape.
 
-    `servers` is the fewest servers for which it cuts anything, `clients` whether it cuts links of clients, `aimed`
-    whether it depends on the chosen nodes.
+    Attributes:
+        servers: The minimum number of servers for which it cuts a link.
+        clients: Whether it cuts client links.
+        aimed: Whether it depends on the chosen nodes.
     """
 
     summary: str
@@ -43,99 +44,96 @@ class Shape:
 
 
 def halves(nodes: Nodes, random: Random) -> Grudge:
-    """The servers in two halves by their names, the smaller one first."""
+    """Split the servers into two halves in name order, with the smaller half first."""
     middle = len(nodes.servers) // 2
     return split(nodes.servers[:middle], nodes.servers[middle:])
 
 
 def random_halves(nodes: Nodes, random: Random) -> Grudge:
-    """The servers in two halves drawn at random; of an odd number, the odd one is in either half."""
+    """Split the servers into two random halves. An odd server joins either half."""
     servers = _shuffled(nodes.servers, random)
     middle = (len(servers) + random.randrange(2)) // 2
     return split(servers[:middle], servers[middle:])
 
 
 def majorities_ring(nodes: Nodes, random: Random) -> Grudge:
-    """Every server talks to a majority, itself counted, and no two servers to the same one.
+    """Let each server reach a different majority, counting itself.
 
-    The servers stand on a ring in random order and talk to their nearest neighbours only. Three servers have no such
-    ring, and keep a chain instead: one pair is cut. Two cannot be cut at all.
+    The servers form a ring in random order, and reach only their nearest neighbors. Three servers form a chain instead,
+    with one pair cut. Two servers are not cut at all.
     """
     servers = _shuffled(nodes.servers, random)
     if len(servers) <= 3:
         return bridge(nodes, random)
     reach = (len(servers) // 2 + 1) // 2
     far = range(reach + 1, len(servers) - reach)
-    return tuple(sorted((src, servers[place - step]) for place, src in enumerate(servers) for step in far))
+    return tuple(sorted((src, servers[index - step]) for index, src in enumerate(servers) for step in far))
 
 
 def bridge(nodes: Nodes, random: Random) -> Grudge:
-    """The servers in two halves that share one server, which talks to all."""
+    """Split the servers into two halves, except for one server that reaches both."""
     servers = _shuffled(nodes.servers, random)
     middle = len(servers) // 2
     return split(servers[:middle], servers[middle + 1 :])
 
 
 def isolate(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes are cut off from the other servers, both ways. Clients still reach everyone."""
+    """Cut the chosen nodes off from the other servers, in both directions. Clients still reach every server."""
     return split(nodes.chosen, nodes.others)
 
 
 def isolate_fully(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes are cut off from everyone else, clients too."""
+    """Cut the chosen nodes off from all other nodes, including clients."""
     return split(nodes.chosen, (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen)))
 
 
 def sides(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes and some of the clients on one side, all others on the other.
-
-    Each side gets a client, if there are two.
-    """
+    """Separate the chosen nodes and some clients from all other nodes. With two clients or more, each side gets one."""
     free = tuple(name for name in nodes.clients if name not in nodes.chosen)
     with_them = _some(free, random, keep=1)
     return split((*nodes.chosen, *with_them), (*nodes.others, *(name for name in free if name not in with_them)))
 
 
 def link(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes are cut off from one other server, both ways, and from nobody else."""
+    """Cut the chosen nodes off from one other server, in both directions."""
     return split(nodes.chosen, random.sample(nodes.others, min(1, len(nodes.others))))
 
 
 def deaf(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes hear no other server; all hear them, and they hear the clients."""
+    """Drop the messages from other servers to the chosen nodes."""
     return one_way(nodes.chosen, nodes.others)
 
 
 def deaf_fully(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes hear nobody, clients neither; all hear them."""
+    """Drop the messages from all other nodes, including clients, to the chosen nodes."""
     return one_way(nodes.chosen, (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen)))
 
 
 def thirds(nodes: Nodes, random: Random) -> Grudge:
-    """The servers in three parts drawn at random."""
+    """Split the servers into three random groups."""
     servers = _shuffled(nodes.servers, random)
     return split(servers[::3], servers[1::3], servers[2::3])
 
 
 def with_one(nodes: Nodes, random: Random) -> Grudge:
-    """The chosen nodes and one other server on one side, the other servers on the other. Clients reach everyone."""
+    """Separate the chosen nodes and one other server from the remaining servers. Clients reach every server."""
     partner = random.sample(nodes.others, min(1, len(nodes.others)))
     return split((*nodes.chosen, *partner), (name for name in nodes.others if name not in partner))
 
 
 def mute(nodes: Nodes, random: Random) -> Grudge:
-    """Nobody else hears the chosen nodes, clients neither; they hear all."""
+    """Drop the messages from the chosen nodes to all other nodes, including clients."""
     listeners = (*nodes.others, *(name for name in nodes.clients if name not in nodes.chosen))
     return one_way(listeners, nodes.chosen)
 
 
 def clients(nodes: Nodes, random: Random) -> Grudge:
-    """Some of the clients and the chosen servers cannot talk; a chosen client cannot talk to some of the servers."""
+    """Cut the chosen servers off from some clients, or a chosen client from some servers."""
     return split(*_clients_and_servers(nodes, random))
 
 
 def deaf_clients(nodes: Nodes, random: Random) -> Grudge:
-    """As `clients`, but one way: requests of the clients arrive, the answers do not."""
+    """Like `clients`, but one way: requests arrive, and responses are dropped."""
     return one_way(*_clients_and_servers(nodes, random))
 
 
@@ -173,7 +171,7 @@ def _shuffled(names: Sequence[str], random: Random) -> list[str]:
 
 
 def _some(names: Sequence[str], random: Random, keep: int = 0) -> tuple[str, ...]:
-    """A random non-empty part of the names, in order, that leaves out at least `keep` if it can."""
+    """Return a sorted random subset with at least one name, if there is one. Leave out `keep` or more if possible."""
     if not names:
         return ()
     size = random.randint(1, max(1, len(names) - keep))

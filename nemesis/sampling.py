@@ -1,4 +1,4 @@
-"""Random draws for schedules of faults: log-uniform amounts, and weighted choices."""
+"""Random sampling for fault schedules: log-uniform numbers and weighted choices."""
 
 import math
 from collections.abc import Mapping
@@ -9,10 +9,10 @@ Name = TypeVar("Name")
 
 
 def log_uniform(random: Random, low: float, high: float) -> float:
-    """A number between `low` and `high`, both positive, whose logarithm is uniform."""
+    """Sample a number whose logarithm is uniformly distributed. Both bounds must be positive."""
     return math.exp(random.uniform(math.log(low), math.log(high)))
 
 
 def weighted(weights: Mapping[Name, int], random: Random) -> Name:
-    """One of the names, by weight."""
+    """Choose a key with a probability proportional to its weight."""
     return random.choices(list(weights), list(weights.values()))[0]

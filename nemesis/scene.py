@@ -1,4 +1,4 @@
-"""One step of a walk, as data."""
+"""One step of a quorum churn run, as data."""
 
 from typing import Literal, get_args, get_origin, get_type_hints
 
@@ -72,12 +72,12 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     message_faults: tuple[MessageFault, ...] = ()
 
     def __post_init__(self) -> None:
-        for name, least in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
-            if type(given := getattr(self, name)) is not int or given < least:
-                raise UsageError(f"Scene: {name} is {given!r}: expected an integer of at least {least}")
-        for name, words in _WORDS.items():
-            if (given := getattr(self, name)) not in words:
-                raise UsageError(f"Scene: {name} is {given!r}: choose from {', '.join(words)}")
+        for name, minimum in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
+            if type(value := getattr(self, name)) is not int or value < minimum:
+                raise UsageError(f"Scene: {name} is {value!r}: expected an integer of at least {minimum}")
+        for name, choices in _WORDS.items():
+            if (value := getattr(self, name)) not in choices:
+                raise UsageError(f"Scene: {name} is {value!r}: choose from {', '.join(choices)}")
         faults, names = self.message_faults, get_args(MessageFault)
         if not isinstance(faults, tuple | list) or any(each not in names for each in faults):
             raise UsageError(f"Scene: message_faults is {faults!r}: expected a list with some of {', '.join(names)}")
@@ -85,7 +85,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
 
 
 def node_only_fields(scene: Scene) -> list[str]:
-    """The fields that the scene sets and that external programs do not support."""
+    """Return the fields that this step sets and that external programs do not support."""
     names = ("hides", "races", "rule", "splits", "loses_quorum", "interrupts_writes", "message_faults")
     default = Scene()
     return [name for name in names if getattr(scene, name) != getattr(default, name)]

@@ -1,4 +1,4 @@
-"""Schedules written by hand: a JSON list of faults."""
+"""Loads and validates handwritten fault schedules, which are JSON lists of faults."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -44,26 +44,25 @@ AMOUNTS: Mapping[str, Sequence[Family]] = {
     "jitter": ("packets.delay",),
     "bandwidth": ("packets.bandwidth", "links.hold"),
 }
-"""Which families may have which amounts."""
+"""The fault types that accept each numeric field."""
 ON_LINKS = ("messages.", "packets.", "links.", "old-messages")
 
 
 def is_plan(faults: str) -> bool:
-    """Whether this names a file with faults, rather than families of them."""
+    """Return whether a `--faults` value names a schedule file rather than fault types."""
     first = faults.partition(",")[0].partition(".")[0]
     families = {name.partition(".")[0] for name in (*FAMILIES, *PATTERNS, SWARM, NONE)}
     return faults.lower().endswith(".json") or (first not in families and Path(faults).is_file())
 
 
 def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fault, ...]:
-    """The faults in the file, a JSON list of objects with the fields of `Fault`. A time without a unit is nanoseconds.
+    """Load a JSON list of objects with the fields of `Fault`. A time without a unit is in nanoseconds.
 
         [{"family": "partition", "shape": "isolate", "on": "primaries", "at": "500ms", "lasts": "700ms"},
          {"family": "kill", "on": "trigger", "at": {"moment": "role", "type": "primary", "n": 2}, "lasts": "0.3s"}]
 
-    `unit` may be left out: faults are numbered by their position. One that has `times` and `every` stands
-    for so many, with that time from the beginning of one to the beginning of the next. `nodes` are the names that `on`
-    may use, where they are known. Raises UsageError that says which fault is wrong and why.
+    `unit` defaults to the fault's position. An entry with `times` and `every` expands to `times` faults that start
+    `every` apart. `nodes` are the names that `on` may use, if they are known. Raises UsageError for an invalid fault.
     """
     try:
         text = files.read(path)
@@ -85,12 +84,12 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
 def require_sense(
     faults: Sequence[Fault], nodes: Collection[str] | None, where: str, only: Collection[int] | None = None
 ) -> None:
-    """Raises UsageError that says which fault is wrong and why, if one is, beginning with `where` they are from.
+    """Validate a schedule. Raise UsageError for the first invalid fault, with `where` as the message's prefix.
 
-    With `only`, the faults with other numbers are not checked.
+    With `only`, check only the faults with these ids.
     """
     units = {fault.unit for fault in faults}
-    plain = {fault.unit for fault in faults if not fault.outage}
+    non_outages = {fault.unit for fault in faults if not fault.outage}
     for position, fault in enumerate(faults):
         if only is not None and fault.unit not in only:
             continue
@@ -99,9 +98,9 @@ def require_sense(
             msgspec.convert(msgspec.to_builtins(fault), Fault)
         except msgspec.ValidationError as error:
             raise UsageError(f"{where}: fault {position}: {error}") from None
-        for wrong in _complaints(fault, nodes, units):
-            raise UsageError(f"{where}: fault {position}: {wrong}")
-        if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in plain:
+        for problem in _complaints(fault, nodes, units):
+            raise UsageError(f"{where}: fault {position}: {problem}")
+        if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in non_outages:
             advice = "set its `outage` field, or use the moments `start` and `stop`"
             raise UsageError(f"{where}: fault {position}: unit {fault.at.follows} is not an outage: {advice}")
     if len(units) != len(faults):
@@ -109,7 +108,7 @@ def require_sense(
 
 
 def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
-    """What is wrong with the values of a fault."""
+    """Yield an error message for each invalid value of a fault."""
     yield from _aim(fault, nodes, units)
     for moment in (fault.at, fault.until):
         if isinstance(moment, Trigger):
@@ -164,7 +163,7 @@ def _is_at_stall_point(fault: Fault) -> bool:
 
 
 def _amounts(fault: Fault) -> Iterator[str]:
-    """What is wrong with how much a fault does."""
+    """Yield error messages for `rate`, `delay`, `jitter` and `bandwidth`."""
     family = fault.family
     if (family in RATED or (family in ("links.hold", *REQUESTS) and fault.rate)) and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
@@ -178,8 +177,8 @@ def _amounts(fault: Fault) -> Iterator[str]:
         yield "`jitter` must be between 0 and `delay`"
     if fault.bandwidth < 0 or (family == "packets.bandwidth" and not fault.bandwidth):
         yield "`bandwidth` must be a positive number of bytes per second"
-    for name, having in AMOUNTS.items():
-        if getattr(fault, name) and family not in having:
+    for name, families in AMOUNTS.items():
+        if getattr(fault, name) and family not in families:
             yield f"a {family} has no `{name}`"
 
 
@@ -209,7 +208,7 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
 
 
 def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]) -> Iterator[str]:
-    """What is wrong with names of nodes, or with a selector that refers to something."""
+    """Yield an error message if a selector refers to an unknown node or fault."""
     reference = reference_in(on)
     if reference.kind:
         if reference.kind != "role" and reference.unit not in units:
@@ -217,8 +216,8 @@ def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selec
         return
     unknown = [each.strip() for each in on.split(",") if nodes is not None and each.strip() not in nodes]
     if unknown:
-        further = ", ".join(f"{kind}:…" for kind in REFERRING)
-        yield f"no node {unknown[0]!r}; use {', '.join(selectors)}, {further}, or {', '.join(nodes or ())}"
+        references = ", ".join(f"{kind}:…" for kind in REFERRING)
+        yield f"no node {unknown[0]!r}; use {', '.join(selectors)}, {references}, or {', '.join(nodes or ())}"
 
 
 def _shape(fault: Fault) -> Iterator[str]:
@@ -245,23 +244,23 @@ def _shape(fault: Fault) -> Iterator[str]:
 
 
 def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[str, Any]:
-    """The entry with its times as whole numbers. As in `Fault`, one that may be recorded stays as it is."""
+    """Convert an entry's times to nanoseconds. As in `Fault`, a numbered entry with integer times is unchanged."""
     is_recorded = "unit" in entry and not any(isinstance(entry.get(name), str | float) for name in TIMES)
 
-    def converted(name: str, given: Any) -> Any:
-        if isinstance(given, dict) and name in ("at", "until"):
-            return {inner: converted(inner, value) for inner, value in given.items()}
-        stays = type(given) is int and (given < 0 or is_recorded)
-        return length_of(name, given) if name in (*TIMES, *TRIGGER_TIMES, "every") and not stays else given
+    def converted(name: str, raw: Any) -> Any:
+        if isinstance(raw, dict) and name in ("at", "until"):
+            return {inner: converted(inner, value) for inner, value in raw.items()}
+        stays = type(raw) is int and (raw < 0 or is_recorded)
+        return length_of(name, raw) if name in (*TIMES, *TRIGGER_TIMES, "every") and not stays else raw
 
     try:
-        return {name: converted(name, given) for name, given in entry.items()}
+        return {name: converted(name, raw) for name, raw in entry.items()}
     except UsageError as error:
         raise UsageError(f"{path}: fault {position}: {error}") from None
 
 
 def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """The entries that an entry stands for."""
+    """Expand an entry's `times` and `every` into one entry per repetition."""
     times, every = entry.pop("times", None), entry.pop("every", None)
     if times is None and every is None:
         yield entry

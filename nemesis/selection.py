@@ -1,4 +1,4 @@
-"""Selects the families and patterns of faults that the user requested and the system allows."""
+"""Selects the fault types and patterns that the user requested and the fault model allows."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
@@ -18,7 +18,7 @@ KINDS: Mapping[str, str] = {
     "disk": "lost disks and torn writes; for external programs, file corruption",
     "network": "message loss, delay and duplication; for external programs, packet loss, delay and connection resets",
 }
-"""The names that most users choose from. The last three stand for those of several families that suit the system."""
+"""The names that most users choose from. The last three expand to the related fault types that suit the system."""
 
 PATTERNS: Mapping[str, str] = {
     "moving": "rolling partition: partitions follow each other with no gap, or one server switches sides",
@@ -31,29 +31,26 @@ PATTERNS: Mapping[str, str] = {
     "away": "availability check: after fault injection, clients must be served while leaders, then other servers, "
     "are down",
 }
-"""Faults of several families put together."""
+"""The named combinations of faults."""
 
 SWARM, NONE = "swarm", "none"
 
 DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
-"""The families and patterns that are added to a schedule (planning/demands.py).
-
-The first planner does not draw them.
-"""
+"""The fault types and patterns that test stronger guarantees (planning/demands.py). Planner 1's `swarm` omits them."""
 SIMULATED = ("old-messages", "between-writes")
 """The families and patterns that need the simulator."""
 
 PLANNER = 7
-"""The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
+"""The planner version. Increase it when a seed's faults change, and preserve the output of earlier versions."""
 
 
 def is_swarm(faults: str) -> bool:
-    """Whether the faults are `swarm`, perhaps with further names, as in `swarm,power`."""
+    """Return whether the faults include `swarm`, the default random selection, as in `swarm,power`."""
     return SWARM in (part.strip() for part in faults.split(","))
 
 
 def allowed(model: FaultModel) -> tuple[str, ...]:
-    """The families and patterns that the fault model allows on some group of servers, in their order here."""
+    """Return the fault types and patterns that the model allows for at least one group, in definition order."""
     groups = model.groups.values()
     families = [family for family in FAMILIES if any(tolerates(group, family, model) for group in groups)]
     cut = any(group.cut for group in groups)
@@ -72,9 +69,9 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
 
 
 def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
-    """Whether faults of the family may happen to some node of a group at all."""
+    """Return whether a group tolerates this fault type on at least one node."""
     if family == "idle":
-        return False  # It is never drawn, and only a plan or the aimed search can have it.
+        return False  # Only an explicit schedule or crash-point injection uses it.
     if family in OF_APPLICATIONS and not (model.application and model.traced):
         return False
     if family == "admin":
@@ -109,14 +106,14 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
 
 
 def promises_answers(model: FaultModel) -> bool:
-    """Whether a client that waits long enough gets an answer to each operation, also to one from before the heal."""
+    """Return whether every operation is guaranteed an eventual response, even one invoked during faults."""
     return model.retries and model.liveness is not None
 
 
 def limit(family: Family, tolerance: Tolerance) -> int:
-    """How many nodes of a group may be stopped in this way: at once, or in the whole run for crashes and lost disks.
+    """Return how many of a group's nodes this fault may stop: at once, or per run for crashes and lost disks.
 
-    The tolerance is one of a group whose size is known (`Tolerance.among`).
+    The tolerance must already be resolved for the group's size (`Tolerance.among`).
     """
     kill = _number(tolerance.kill)
     return {
@@ -135,7 +132,7 @@ def limit(family: Family, tolerance: Tolerance) -> int:
 
 
 def away(tolerance: Tolerance) -> int:
-    """The number of servers of a group without which the system promises to serve."""
+    """Return how many of a group's servers may be unavailable while the system still guarantees to serve."""
     return max(_number(tolerance.away), limit("crash", tolerance))
 
 
@@ -145,32 +142,32 @@ def _number(share: Share) -> int:
 
 
 def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
-    """The families and patterns meant by `swarm`, `none`, or names joined by commas.
+    """Expand `swarm`, `none` or comma-separated names into fault types and patterns.
 
-    The swarm is all that the model allows, but for BY_NAME. Further names may join it. A name may end at a dot:
-    `messages` means all families whose names begin with `messages.`. Raises UsageError for a name that does not exist,
-    and for a family beyond the fault model unless `beyond_tolerance` lifts it.
+    `swarm` is what the model allows, except BY_NAME and DEMANDS, and can be combined with other names. A prefix such as
+    `messages` means all `messages.*` types. Raises UsageError for an unknown name, and for a type beyond the fault
+    model unless `beyond_tolerance` is set.
     """
     if faults == NONE:
         return ()
-    within = _offered(model) if beyond_tolerance else allowed(model)
+    permitted = _offered(model) if beyond_tolerance else allowed(model)
     parts = [part.strip() for part in faults.split(",")]
-    named = {name for part in parts if part != SWARM for name in _meant(part, model, within)}
-    asked = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
-    for refusal in chain(_impossible(asked, model), _unpromised(asked, model, within, beyond_tolerance)):
+    named = {name for part in parts if part != SWARM for name in _meant(part, model, permitted)}
+    requested = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
+    for refusal in chain(_impossible(requested, model), _unpromised(requested, model, permitted, beyond_tolerance)):
         raise UsageError(f"faults: {refusal}")
-    swarm = _swarm(model, within, beyond_tolerance) if SWARM in parts else ()
-    return (*swarm, *(name for name in asked if name not in swarm))
+    swarm = _swarm(model, permitted, beyond_tolerance) if SWARM in parts else ()
+    return (*swarm, *(name for name in requested if name not in swarm))
 
 
 def families_named(name: str, model: FaultModel) -> Sequence[str]:
-    """The families and patterns that one name in --faults can stand for, whatever the fault model allows."""
+    """Return the fault types and patterns that one name in --faults can mean, regardless of the model's limits."""
     families = _meant(name, model, within=())
     return (*families, "corruption") if name == "disk" else families
 
 
 def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
-    """The DEMANDS that are meant by `swarm`, `none`, or names joined by commas. Raises as `parse` does."""
+    """Return the DEMANDS that a `--faults` value selects. Without `swarm`, raises as `parse` does."""
     if not is_swarm(faults):
         return tuple(name for name in parse(faults, model, beyond_tolerance=beyond_tolerance) if name in DEMANDS)
     names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
@@ -178,7 +175,7 @@ def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) 
 
 
 _OF_PACKETS = ("packets.loss", "packets.delay", "packets.reset")
-"""The faults of packets that both the simulator and network namespaces have."""
+"""The packet faults that both the simulator and network namespaces support."""
 
 _PROMISES: Mapping[str, str] = {
     "away": "a guarantee that needs `liveness` with `away` or `crash`, and applies only to Python nodes and "
@@ -188,60 +185,64 @@ _PROMISES: Mapping[str, str] = {
 
 
 def _offered(model: FaultModel) -> tuple[str, ...]:
-    """The families and patterns that can be injected at all, also beyond the fault model."""
+    """Return the fault types and patterns that are available with `beyond_tolerance`."""
     impossible = ("idle", *(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
     return tuple(name for name in (*FAMILIES, *PATTERNS) if name not in impossible)
 
 
 def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> tuple[str, ...]:
-    """The families and patterns from which the default faults are drawn."""
+    """Return the fault types and patterns from which the default faults are sampled."""
     left_out: list[str] = [*BY_NAME, *DEMANDS]
     if not (model.leaders and model.holds):
         left_out.append("late-answers")
     if model.foreign and not beyond_tolerance:
-        left_out.append("leaders")  # For programs it consists of outages, which their swarm has anyway.
-    drawn = tuple(name for name in within if (name in model.swarm if model.swarm else name not in left_out))
-    if not drawn:
+        left_out.append("leaders")  # For external programs it consists of outages, which they get by default anyway.
+    names = tuple(name for name in within if (name in model.swarm if model.swarm else name not in left_out))
+    if not names:
         raise UsageError("faults: the system's fault model allows no faults; use --faults none")
-    return drawn
+    return names
 
 
-def _impossible(asked: Sequence[str], model: FaultModel) -> Iterator[str]:
-    """The refusals of faults that cannot be injected, whatever the system promises."""
-    if model.reliable and (lossy := [name for name in LOSSY if name in asked]):
+def _impossible(requested: Sequence[str], model: FaultModel) -> Iterator[str]:
+    """Yield an error message for the requested faults that cannot be injected, even beyond the fault model."""
+    if model.reliable and (lossy := [name for name in LOSSY if name in requested]):
         yield (
             f"{', '.join(lossy)}: the system's connections are reliable, like TCP, and never lose or duplicate "
             "messages; use partition, messages.delay or messages.hold"
         )
-    if not (model.application and model.traced) and (own := [name for name in OF_APPLICATIONS if name in asked]):
-        yield f"{', '.join(own)}: only supported for applications with --mode simulated"
-    if "idle" in asked:
+    if not (model.application and model.traced) and (
+        unsupported := [name for name in OF_APPLICATIONS if name in requested]
+    ):
+        yield f"{', '.join(unsupported)}: only supported for applications with --mode simulated"
+    if "idle" in requested:
         yield "idle cannot be injected at random: add it to a fault schedule, or use `run --until-failure`"
-    if "stall" in asked and not model.traced:
+    if "stall" in requested and not model.traced:
         yield "stall is only supported for external programs with --mode simulated"
-    if "upgrade" in asked:
+    if "upgrade" in requested:
         yield "upgrade needs two versions: pass --upgrade OLD:NEW instead"
-    if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in asked]):
+    if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in requested]):
         yield (
             f"{', '.join(holding)}: this network cannot hold data: use --mode real with --network namespaces or proxies"
         )
 
 
 def _unpromised(
-    asked: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
+    requested: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
 ) -> Iterator[str]:
-    """The refusals of faults that the system does not promise to survive, the most helpful first."""
-    if "power" in within and (torn := [name for name in ("disk.reorder", "disk.torn") if name in {*asked} - {*within}]):
+    """Yield error messages for the requested faults that are beyond the fault model, most helpful first."""
+    if "power" in within and (
+        torn := [name for name in ("disk.reorder", "disk.torn") if name in {*requested} - {*within}]
+    ):
         yield f"{', '.join(torn)} is not in this system's `Tolerance`: use power, which tears simulated writes too"
     for name, promise in _PROMISES.items():
-        if name in asked and (beyond_tolerance or name not in within):
+        if name in requested and (beyond_tolerance or name not in within):
             yield f"{name} tests {promise}: remove it"
-    if "leaders" in asked and "leaders" not in within:
+    if "leaders" in requested and "leaders" not in within:
         yield (
             "leaders needs to know which server leads: pass `leads=` for a service, or define `role` and "
             "`FaultModel(leaders=True)` for nodes; otherwise use partition,kill,pause"
         )
-    if beyond := [name for name in asked if name not in within]:
+    if beyond := [name for name in requested if name not in within]:
         allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
         yield (
             f"{', '.join(beyond)} is beyond the system's fault model, which allows {', '.join(within) or 'none'}; "
@@ -250,7 +251,7 @@ def _unpromised(
 
 
 def _meant(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]:
-    """The families and patterns of a name. A kind means those of its families that are `within`, if there are any."""
+    """Expand one name. A name in KINDS expands only to the types that are in `within`, if there are any."""
     if name == "network":
         families = _OF_PACKETS if model.foreign else _named("messages")
     else:
@@ -265,10 +266,10 @@ def _named(name: str) -> Sequence[str]:
     if name == NONE:
         raise UsageError("faults: none cannot be combined with other faults: remove it, or pass it alone")
     names = (*FAMILIES, *PATTERNS)
-    found = [known for known in names if known == name or known.startswith(f"{name}.")]
-    if not found:
+    matches = [known for known in names if known == name or known.startswith(f"{name}.")]
+    if not matches:
         choices = f"swarm, none, or some of {', '.join(KINDS)}"
-        meant = closest_fault(name, (SWARM, NONE, *KINDS, *names))
-        hint = f"did you mean {meant}?" if meant else f"use {choices}"
+        suggestion = closest_fault(name, (SWARM, NONE, *KINDS, *names))
+        hint = f"did you mean {suggestion}?" if suggestion else f"use {choices}"
         raise UsageError(f"faults: unknown fault type {name!r}; {hint} (see `splitbrain list faults`)")
-    return found
+    return matches

@@ -1,9 +1,9 @@
-"""Reads the selectors that refer to another fault or to a role, such as `unit:3` and `role:leader`."""
+"""Parses selectors that refer to another fault or to a role, such as `unit:3` and `role:leader`."""
 
 from typing import Final, NamedTuple
 
 OF_UNITS: Final = ("unit", "others", "rest")
-"""They select the servers that a fault has hit, those that it has not hit, and those that it has hit but one."""
+"""These select a fault's targets, all other servers, and all but one of its targets."""
 REFERRING: Final = ("role", *OF_UNITS)
 
 
@@ -15,7 +15,7 @@ class Reference(NamedTuple):
 
     @property
     def unit(self) -> int | None:
-        """The number of the fault to which it refers, if it does."""
+        """The id of the fault to which it refers, if any."""
         return int(self.name) if self.kind in OF_UNITS and self.name.isdecimal() else None
 
 

@@ -1,6 +1,6 @@
-"""Grudges say who drops whose messages, as links `(src, dst)`: the node `dst` drops what `src` sends.
+"""Builds and analyzes *grudges*, Jepsen's term for the links that a partition cuts.
 
-A link says nothing about the way back: `src` still hears `dst`, unless the link `(dst, src)` drops too.
+Links are directed: `(src, dst)` drops the messages from `src` to `dst`. A two-way cut also has `(dst, src)`.
 """
 
 from collections.abc import Iterable, Sequence
@@ -8,30 +8,30 @@ from itertools import permutations
 from typing import TypeAlias
 
 Grudge: TypeAlias = tuple[tuple[str, str], ...]
-"""The links that drop, sorted."""
+"""The cut links, sorted."""
 
 
 def split(*sides: Iterable[str]) -> Grudge:
-    """The grudge in which every node drops what the nodes of any other side send."""
+    """Return the grudge that cuts all links between different sides."""
     pairs = permutations([tuple(side) for side in sides], 2)
     return tuple(sorted((src, dst) for here, there in pairs for src in here for dst in there))
 
 
 def one_way(deaf: Iterable[str], senders: Sequence[str]) -> Grudge:
-    """The grudge in which each of `deaf` drops what `senders` send, and nobody else drops anything."""
+    """Return the grudge that cuts only the links from `senders` to `deaf`."""
     return tuple(sorted((src, dst) for dst in deaf for src in senders if src != dst))
 
 
 def sides(grudge: Grudge) -> tuple[tuple[str, ...], ...]:
-    """The sides that `split` would need to make this grudge, sorted; () if no split makes it.
+    """Invert `split`: return the sorted sides of a grudge, or () if it is not a split.
 
-    Nodes without a grudge, such as the middle of a bridge, are on no side.
+    Nodes without cut links, such as the middle of a bridge, are on no side.
     """
     dropped: dict[str, set[str]] = {node: set() for link in grudge for node in link}
     for src, dst in grudge:
         dropped[dst].add(src)
-    alike: dict[frozenset[str], list[str]] = {}
+    by_blocked: dict[frozenset[str], list[str]] = {}
     for node in sorted(dropped):
-        alike.setdefault(frozenset(dropped[node]), []).append(node)
-    is_split = all(heard == dropped.keys() - {*side} for heard, side in alike.items())
-    return tuple(sorted(map(tuple, alike.values()))) if is_split else ()
+        by_blocked.setdefault(frozenset(dropped[node]), []).append(node)
+    is_split = all(blocked == dropped.keys() - {*side} for blocked, side in by_blocked.items())
+    return tuple(sorted(map(tuple, by_blocked.values()))) if is_split else ()

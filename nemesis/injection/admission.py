@@ -10,29 +10,29 @@ from ..selection import limit
 from .cluster_state import ClusterState
 
 FEWEST_REPLICAS = 3
-"""With fewer, no majority is left if a damaged server does not start again."""
+"""The minimum group size for `corruption`. A smaller group has no majority if the damaged server cannot restart."""
 
 
 def admit(
     family: Family, chosen: Iterable[str], cluster: ClusterState, model: FaultModel | None
 ) -> tuple[tuple[str, ...], str]:
-    """Choose among nodes those that may be hit: each counts for the next. Gives the first objection to another, too.
+    """Return the chosen nodes that may be stopped together, and the reason for the first rejection (or "").
 
-    Without a model every server may be that is not stopped yet.
+    Nodes are admitted in order, and each counts against the limits for the next. Without a model, there are no limits.
     """
-    admitted, objections = [], []
+    admitted, reasons = [], []
     for name in chosen:
-        objection = objection_to(family, name, cluster, model)
-        if objection:
-            objections.append(objection)
+        reason = objection_to(family, name, cluster, model)
+        if reason:
+            reasons.append(reason)
         else:
             admitted.append(name)
             cluster = after(family, name, cluster)
-    return tuple(sorted(admitted)), objections[0] if objections else ""
+    return tuple(sorted(admitted)), reasons[0] if reasons else ""
 
 
 def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultModel | None) -> str:
-    """Why the node may not be stopped in this way now, "" if it may."""
+    """Return the reason why this fault may not stop the node now, or "" if it may."""
     if name not in cluster.groups:
         return f"{name} is not a server"
     if name not in cluster.up:
@@ -41,9 +41,9 @@ def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultM
         return f"{name} is paused already"
     if model is None:
         return ""
-    objection = _too_many(family, name, cluster, model)
-    if objection or family == "pause":
-        return objection
+    reason = _too_many(family, name, cluster, model)
+    if reason or family == "pause":
+        return reason
     if cluster.spare is not None and not cluster.spare(cluster.up, name):
         return f"the memory of {name} cannot be spared now"
     if family == "disk.loss" and cluster.spare_disk is not None and not cluster.spare_disk(cluster.up, name):
@@ -52,7 +52,7 @@ def objection_to(family: Family, name: str, cluster: ClusterState, model: FaultM
 
 
 def after(family: Family, name: str, cluster: ClusterState) -> ClusterState:
-    """The cluster with one more node stopped."""
+    """Return the cluster's state after the fault has stopped this node."""
     if family == "pause":
         return replace(cluster, paused=cluster.paused | {name})
     return replace(
@@ -65,42 +65,45 @@ def after(family: Family, name: str, cluster: ClusterState) -> ClusterState:
 
 
 def _too_many(family: Family, name: str, cluster: ClusterState, model: FaultModel) -> str:
-    """Which limit of its group the node would exceed, "" if none."""
+    """Describe the group limit that stopping this node would exceed, or return ""."""
     group = cluster.groups[name]
-    members = {member for member, its in cluster.groups.items() if its == group}
+    members = {member for member, member_group in cluster.groups.items() if member_group == group}
     tolerance = model.tolerance(group)
-    kill, pause = limit("kill", tolerance), limit("pause", tolerance)
-    starting = cluster.starting - {name}  # which takes programs of others longer than it takes until the next fault
-    down, stopped = members - cluster.up | members & starting, members & cluster.paused
-    whom = f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
+    kill_limit, pause_limit = limit("kill", tolerance), limit("pause", tolerance)
+    # Starting servers count as down, because an external program may still be starting at the next fault.
+    starting = cluster.starting - {name}
+    down, paused = members - cluster.up | members & starting, members & cluster.paused
+    group_label = (
+        f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
+    )
     if family in ("power", "upgrade", "members", "deploy"):
-        most = limit(family, tolerance)
-        if not most:
+        maximum = limit(family, tolerance)
+        if not maximum:
             return f"the system's `Tolerance` has {family}=0: raise that, or use --beyond-tolerance"
-        return f"only {most} of {whom} may be away at once" if len(down | stopped | {name}) > most else ""
+        return f"only {maximum} of {group_label} may be away at once" if len(down | paused | {name}) > maximum else ""
     if family == "corruption":
         if len(members) < FEWEST_REPLICAS:
             return f"damage needs {FEWEST_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
         if damaged := sorted(cluster.lost - {name}):
             return f"only one server may be damaged in a run, and that is {damaged[0]}"
-    if not (pause if family == "pause" else kill):
+    if not (pause_limit if family == "pause" else kill_limit):
         return f"{name} may not be {'paused' if family == 'pause' else 'killed'}"
-    if family in KILLS and len(down) >= kill:
-        return f"only {kill} of {whom} may be down at once"
-    if family == "pause" and len(stopped) >= pause:
-        return f"only {pause} of {whom} may be paused at once"
-    most = max(kill, pause)
-    if len(down | stopped | {name}) > most:
-        return f"only {most} of {whom} may be down or paused at once"
-    # Who has lost its disk may have to wait for everybody else before it counts again.
-    most = limit(family, tolerance)
-    if family == "crash" and len(members & (cluster.crashed | cluster.lost) - {name}) >= most:
-        return f"only {most} of {whom} may stop for good or lose a disk"
+    if family in KILLS and len(down) >= kill_limit:
+        return f"only {kill_limit} of {group_label} may be down at once"
+    if family == "pause" and len(paused) >= pause_limit:
+        return f"only {pause_limit} of {group_label} may be paused at once"
+    maximum = max(kill_limit, pause_limit)
+    if len(down | paused | {name}) > maximum:
+        return f"only {maximum} of {group_label} may be down or paused at once"
+    # A server that lost its disk counts as crashed, because it may need all the others to recover.
+    maximum = limit(family, tolerance)
+    if family == "crash" and len(members & (cluster.crashed | cluster.lost) - {name}) >= maximum:
+        return f"only {maximum} of {group_label} may stop for good or lose a disk"
     if family == "disk.loss":
-        # A system that can tell which disk it can spare knows whose state is restored; any other is asked once.
+        # With `spare_disk`, the system knows when a disk is restored. Otherwise a loss counts for the whole run.
         lost = members & cluster.lost if cluster.spare_disk is None else down & cluster.lost
-        if len(lost) >= most:
-            return f"only {most} of {whom} may be without a disk"
-    if family in ("disk.reorder", "disk.torn") and not most:
+        if len(lost) >= maximum:
+            return f"only {maximum} of {group_label} may be without a disk"
+    if family in ("disk.reorder", "disk.torn") and not maximum:
         return f"the disk of {name} keeps writes in order and whole"
     return ""

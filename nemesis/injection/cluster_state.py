@@ -1,4 +1,4 @@
-"""The state of the nodes when a fault fires, from which its targets are chosen: who is up, who leads, who is hit."""
+"""A snapshot of the cluster, from which a fault's targets are selected."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -10,20 +10,28 @@ PRIMARY_ROLES = frozenset({"primary", "leader"})
 """The roles that the selector `primaries` looks for."""
 
 
-@dataclass(slots=True)  # A frozen one takes four times as long to make, which every fault does.
+@dataclass(slots=True)  # Not frozen: every fault builds one, and that would take four times as long.
 class ClusterState:
-    """The nodes at the moment at which a fault fires.
+    """The state of the nodes when a fault fires.
 
-    `groups` is the group of every server, up or not; `clients` all client nodes. `up` are the servers that are not
-    killed, `paused` those of them that are stopped, `starting` those that do not serve yet, `roles` what the servers
-    that are up believe to be. `trigger` is the node at which the fault's trigger fired, None for a fault with a time.
-    `spare(up, node)` says whether the system can do without the memory of `node` when the servers `up` are up (`node`
-    among them), `spare_disk` the same of its disk.
-
-    `crashed` are the servers that have stopped for good, `lost` those that lost a disk in this run, `drifting` and
-    `jumped` those whose clocks are wrong at present, `hampered` those that are slow or limited, by family. `hit` are
-    the nodes that each unit was aimed at. `administer` draws the input of an administrative operation, None if there is
-    nothing to do; it is None itself while the node that carries them out is busy, and where there is none.
+    Attributes:
+        groups: The group of every server, including servers that are down.
+        clients: All client nodes.
+        up: The servers that are not killed.
+        paused: The servers in `up` that are paused.
+        roles: The role that each live server reports.
+        trigger: The node at which the fault's trigger fired, or None for a timed fault.
+        spare: `spare(up, node)` returns whether the system survives losing the memory of `node`, one of `up`.
+        spare_disk: Like `spare`, for the node's disk.
+        crashed: The servers that have failed permanently.
+        lost: The servers whose disk was lost or corrupted in this run.
+        drifting: The servers with an active `clock.drift` fault.
+        jumped: The servers with an active `clock.jump` fault.
+        hit: The targets of each earlier fault, by id.
+        hampered: The servers with an active resource fault, by fault type.
+        administer: Generates an administrative operation's input, or returns None if there is nothing to do. It is None
+            if the admin client is busy or does not exist.
+        starting: The servers in `up` that do not serve yet.
     """
 
     groups: Mapping[str, str]
@@ -43,6 +51,6 @@ class ClusterState:
     administer: Callable[[str, Random], Value] | None = None
     starting: frozenset[str] = frozenset()
     sent: Callable[[], Mapping[str, int]] = dict
-    """Counts the messages so far by their class, where the world knows them."""
+    """Returns the number of messages sent so far, by class, if the mode can observe them."""
     leaders: tuple[str, ...] = ()
-    """The servers that were seen to lead, the latest to begin last."""
+    """Every leader observed so far, with the most recently elected one last."""

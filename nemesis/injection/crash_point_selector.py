@@ -1,4 +1,4 @@
-"""Chooses the points of a run at which a server is killed or loses its power (point_kinds.py)."""
+"""Selects the crash points at which a server is killed or loses power. point_kinds.py defines *site* and *point*."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -17,24 +17,25 @@ from .primitives import ServerState
 
 
 class CrashPointSelector:
-    """The injector tells it of each point, and lets it `see` the servers. Times are nanoseconds.
+    """Decides, at each point that a server reaches, whether to inject a fault. Times are nanoseconds.
 
-    A site is tried while its *level* is below that of the run. Its level is the number of earlier tries, plus one if
-    it is an unlikely site or the server is starting. So new and likely sites come first. `faults` are those chosen.
+    A site is eligible while its *level* is below the run's `level`. A site's level is its number of earlier tries, plus
+    one if it is unlikely to expose a bug or the server is starting. New and promising sites therefore come first.
+    `faults` lists the faults selected so far.
     """
 
     def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
         self.servers: Mapping[str, ServerState] = {}
         self.last_writes: dict[str, int] = {}
-        """For each server, when the last write that it acknowledged was invoked, if the world sees that."""
+        """For each server, the invocation time of the last write that it acknowledged, if the mode can observe it."""
         self.faults: list[Fault] = []
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
         self.is_stalled = False
-        """Set while clients wait in vain. Faults at further servers would then only hide the cause."""
+        """Set while clients are not being served. Faults on other servers would then only hide the cause."""
         self.is_held = False
-        """Set until a first blackout. A restart makes all files durable, and would hide those that are never synced."""
+        """Blocks faults until the first blackout. A restart makes all files durable, which would hide missing syncs."""
         self.interrupted = ""
-        """The rare step before which the last server was stopped, until that server comes to the step again."""
+        """The rare step before which the last server was stopped. It is cleared when that server reaches it again."""
         self.kinds = aim.kinds
         self._aim = aim
         self._model = model
@@ -62,11 +63,11 @@ class CrashPointSelector:
         return [name for name in self.servers if size == 1 or self._groups[name] == largest]
 
     def see(self, servers: Mapping[str, ServerState], groups: Mapping[str, str]) -> None:
-        """The world has these servers. It keeps their states up to date."""
+        """Register the servers. The runtime keeps their states up to date."""
         self.servers, self._groups, self._model = servers, groups, self._model.among(groups)
 
     def choose(self, server: str, site: str, now: int) -> Fault | None:
-        """The server has come to a site. Returns the fault that is to begin there, if any."""
+        """Record that the server has reached a site. Return the fault to inject there, if any."""
         self._visits[server, site].append(now)
         if (server, repeated_step(site)) == (self.last_server, self.interrupted):
             self.interrupted = ""
@@ -86,7 +87,7 @@ class CrashPointSelector:
         return limit(family, self._model.tolerance(self._groups[server]))
 
     def _may_stop(self, server: str, now: int) -> bool:
-        """One server at a time. It may be stopped once more while it recovers."""
+        """Allow only one stopped server at a time. It may be stopped once more while it recovers."""
         if self.is_done or now < self._chosen_at + TO_BEGIN or (self.is_stalled and server != self.last_server):
             return False
         others = (each for name, each in self.servers.items() if name != server)
@@ -94,7 +95,7 @@ class CrashPointSelector:
 
     def _wants(self, server: str, site: str) -> bool:
         only = self._aim.only
-        if len(only) > 1:  # The first site is tried in a server that serves, and the next in its recovery from that.
+        if len(only) > 1:  # Crash a serving server at the first site, and at the next one during its recovery.
             step = self.servers[server].tries
             return step == len(self.faults) % len(only) and site == only[step]
         if only:
@@ -117,7 +118,7 @@ class CrashPointSelector:
 
 
 def _trigger(server: str, site: str, visits: list[int]) -> Trigger:
-    """The trigger for the last of these visits. It counts from halfway to the one before, to fit a shrunk run too."""
+    """Return a trigger for the last visit. It counts from halfway since the previous one, to survive shrinking."""
     now = visits[-1]
     same_time = visits.count(now)
     after = (visits[-same_time - 1] + now + 1) // 2 if len(visits) > same_time else 0

@@ -8,17 +8,18 @@ from ..family import Family
 
 
 def after_kill(disk: Disk, family: Family, draw: Callable[..., float]) -> Disk:
-    """The disk that a node finds when it is started again: of its unsynced writes none, or all up to some point.
+    """Return the disk that a killed node finds when it restarts.
 
-    Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part. No write
-    overtakes a sync (`Disk.crash_keeping`). `draw` gives a number from [0, 1) for the numbers that it is given.
+    A plain kill keeps a random prefix of the unsynced writes, half of the time an empty one. `disk.reorder` keeps a
+    random subset, `disk.torn` may also tear the last of these, and `disk.loss` empties the disk. No write overtakes a
+    sync (`Disk.crash_keeping`). `draw` maps its integer arguments to a random number in [0, 1).
     """
     if family == "disk.loss":
         return Disk()
     unsynced = disk.unsynced
     if family in ("disk.reorder", "disk.torn"):
-        kept = [draw(2, number) < 0.5 for number in range(unsynced)]
-        disk.crash_keeping(kept, draw(3) if family == "disk.torn" else None)
+        survives = [draw(2, number) < 0.5 for number in range(unsynced)]
+        disk.crash_keeping(survives, draw(3) if family == "disk.torn" else None)
     else:
         keep = int(draw(1) * unsynced) + 1 if draw(0) < 0.5 else 0
         disk.crash(min(keep, unsynced))

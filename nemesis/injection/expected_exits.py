@@ -1,4 +1,4 @@
-"""Decides whether a server may end by itself. Only a fault that its fault model does not cover excuses that."""
+"""Decides whether a fault explains a server's exit. Only a fault beyond the fault model can."""
 
 from collections.abc import Container, Sequence
 from typing import Final
@@ -14,11 +14,11 @@ from .cluster_state import ClusterState
 from .targets import PER_BILLION
 
 NOTICE: Final = SECOND
-"""The time within which a server notices that skipped time has ended a deadline."""
+"""The time within which a server notices that a time skip has expired a deadline."""
 
 
 def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
-    """Whether a fault that is about to begin is beyond the model, by its family, its size or its number of servers."""
+    """Return whether a fault that is about to start exceeds the model in its type, size or number of servers."""
     family = unit.fault.family
     if family in STOPS:
         return bool(admit(family, unit.nodes, cluster, model)[1])
@@ -31,9 +31,10 @@ def exceeds(unit: Unit, cluster: ClusterState, model: FaultModel) -> bool:
 
 
 def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int], now: int) -> str:
-    """The family of the fault that excuses the server's end; "" if none does. `unpromised` are units beyond the model.
+    """Return the type of the fault that explains the server's exit, or "".
 
-    Skipped time is an excuse only if the run has had no other fault, because only then the run is its own proof.
+    `unpromised` has the ids of the faults beyond the model. A time skip counts only if the run had no other fault,
+    because only then is it certain to be the cause.
     """
     others = [each for each in effects if each.family != "idle"]
     if not others:
@@ -44,6 +45,6 @@ def excuse_of(server: str, effects: Sequence[Effect], unpromised: Container[int]
 
 
 def _outlasts(effect: Effect, kill: int) -> bool:
-    """Whether the fault can still matter to a server that was killed at this time: it was active, or has lost data."""
+    """Return whether a fault can affect a server last killed at time `kill`: it had not ended, or may lose data."""
     may_lose_data = effect.family in (*KILLS, *DISKS)
     return may_lose_data or effect.stopped is None or effect.stopped >= kill

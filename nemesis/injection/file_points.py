@@ -1,7 +1,7 @@
-"""Names the points at which a traced server is about to change or sync a file.
+"""Names the crash points at which a traced server is about to change or sync a file.
 
-A site must be the same whenever a server is at the same place in its code, in any language and on any thread. So it
-consists of calls, and of paths without their numbers:
+A *step* is a file system call, and a *site* is a crash point's name. It must be the same whenever a server reaches the
+same code, in any language and on any thread. It therefore consists of calls, and of paths with their numbers masked:
 
     create log.# > write1 log.#       a rare step, after the rare step that came just before it
     remove #-# > ...                  the first ordinary write after a rare step
@@ -11,7 +11,7 @@ consists of calls, and of paths without their numbers:
     remove msgs/#.blk > sync          the sync that would make a removal durable
     remove msgs/#.blk > sync > sync   the sync after that one, if other files still have unsynced writes
 
-All steps are rare, except syncs and the writes to a file that is written all the time.
+Syncs, and writes to a frequently written file, are *ordinary*. All other steps are *rare*.
 """
 
 import re
@@ -26,17 +26,17 @@ from splitbrain.support.units import MILLISECOND, SECOND
 Call = Literal["create", "write", "extend", "truncate", "rename", "remove", "sync"]
 
 TOGETHER: Final = 100 * MILLISECOND
-"""Rare steps that are closer in time belong to one operation."""
+"""Rare steps within this time of each other belong to one operation."""
 SELDOM: Final = 2 * SECOND
-"""A write is rare if its file was not written for so long."""
+"""A write is rare if its file has not been written for this long."""
 FIRST_WRITES: Final = 2
-"""So many writes to an empty file are rare: often a header, and the first record."""
+"""The number of initial writes to an empty file that are rare. They are often a header and the first record."""
 AT_ONCE: Final = MILLISECOND
-"""Writes to a file that are closer in time, with no other step between them, may be the parts of one record."""
+"""Consecutive writes to one file within this time may be parts of one record."""
 MOST_PARTS: Final = 4
-"""So many parts of a record have sites of their own."""
+"""The number of parts of a record that get separate sites."""
 REMEMBERED: Final = 30
-"""The number of rare steps among which the one before is looked for."""
+"""The number of recent rare steps that are searched for a step's predecessor."""
 DESTROYING: Final = ("remove", "rename", "truncate")
 ORDINARY: Final = "..."
 
@@ -50,13 +50,13 @@ _PAST: Final = {
     "sync": "synced",
 }
 _RANDOM: Final = re.compile(r"(?<![A-Za-z0-9])(?=\w*[a-z])(?=[A-Za-z0-9]*[A-Z][A-Za-z0-9]*[A-Z0-9])[A-Za-z0-9]{6,}")
-"""A word of mixed letters, such as mkstemp draws: `aX3bQz`."""
+"""A random mixed-case name, such as mkstemp generates: `aX3bQz`."""
 _NUMBER: Final = re.compile(r"(?<![A-Za-z])(?=[a-f]*[0-9])[0-9a-f]+(?![g-z])|[0-9]+")
 """A hexadecimal or a decimal number."""
 
 
 class FileStep(NamedTuple):
-    """A call that a server is about to make. Paths begin in the server's directory."""
+    """A call that a server is about to make. Paths are relative to the server's directory."""
 
     call: Call
     path: str
@@ -69,7 +69,7 @@ class FileStep(NamedTuple):
 
     @property
     def files(self) -> str:
-        """Its paths without their numbers."""
+        """Its paths, with their numbers masked."""
         first = without_numbers(self.path)
         return f"{first} to {without_numbers(self.new_path)}" if self.new_path else first
 
@@ -81,7 +81,7 @@ class FileStep(NamedTuple):
 
 
 class Extent(Struct, frozen=True, gc=False):
-    """The place of a write in its file, and its first bytes. Of a truncation, `start` is the new size, or -1."""
+    """A write's range in its file, and its first bytes. For a truncation, `start` is the new size, or -1."""
 
     start: int
     size: int
@@ -89,7 +89,7 @@ class Extent(Struct, frozen=True, gc=False):
 
 
 class Point(Struct, frozen=True, gc=False):
-    """A server is about to take `step`. `earlier` is the step that the site names before it, if there is one."""
+    """A server is about to take `step`. `earlier` is the preceding step to which the site refers, if any."""
 
     site: str
     step: FileStep
@@ -110,26 +110,26 @@ class Point(Struct, frozen=True, gc=False):
 
 
 def step_of(details: bytes) -> tuple[FileStep, Extent]:
-    """The step of a disk before which the tracer asks whether to stop (points.hpp)."""
+    """Decode the tracer's description of a pending file system call (points.hpp)."""
     call, flag, path, new_path, start, count, data = details.split(b"\0", 6)
     return _decoded(call, flag, path, new_path), Extent(int(start), int(count), data)
 
 
 def is_at_sync(site: str) -> bool:
-    """Whether only a power failure can do harm here. A kill would lose nothing."""
+    """Return whether the site is before a sync, where only a power failure loses data and a kill does not."""
     return site.startswith("sync ") or site.endswith(" > sync")
 
 
 def rare_step(site: str) -> str:
-    """The step that a server is about to take, such as `remove log.#`; "" if it is an ordinary write or a sync."""
+    """Return the site's pending step, such as `remove log.#`, or "" for an ordinary write or a sync."""
     _, is_rare, step = site.rpartition("> ")
     return step if is_rare and step not in (ORDINARY, "sync") else ""
 
 
 def rank(site: str) -> int:
-    """0 for the sites at which bugs are likeliest, else 1.
+    """Return 0 for the sites that are most likely to expose bugs, and 1 for the rest.
 
-    These are beside a step that destroys data, and where a new file is still empty under its final name.
+    The likely sites are next to a step that destroys data, or where a new file is still empty under its final name.
     """
     steps = [step.strip() for step in site.split(">")]
     if steps[1:] == ["sync"]:
@@ -152,7 +152,7 @@ class _Rare(Struct, frozen=True, gc=False):
 
 
 class Sites:
-    """Finds the sites of one server, from its start until it ends."""
+    """Names the file crash points of one server process, from its start until it exits."""
 
     def __init__(self) -> None:
         self._writes: dict[str, tuple[int, int]] = {}
@@ -166,13 +166,13 @@ class Sites:
         self._last = FileStep("sync", ""), 0
         """The last step, and its time."""
         self._part = 1
-        """The number of the last write in its record."""
+        """The position of the last write within its record, from 1."""
 
     def point_of(self, details: bytes, time: int) -> Point:
         return self.point(_decoded(*details.split(b"\0", 4)[:4]), time)
 
     def point(self, step: FileStep, time: int) -> Point:
-        """The point before the server's next step. The time is that of its own clock (nanoseconds)."""
+        """Return the point before the server's next step. `time` is on the server's clock, in nanoseconds."""
         (last, last_time), self._last = self._last, (step, time)
         continues = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
         self._part = self._part + 1 if continues else 1
@@ -187,7 +187,7 @@ class Sites:
                 return Point(f"write {step.files} (part {self._part})", step, last)
             return Point(f"write {step.files}", step)
         rare = self._unfollowed = _Rare(time, f"{call} {step.files}", step)
-        if call == "rewrite":  # A timer may cause it at any moment, so it is no context for other steps.
+        if call == "rewrite":  # A timer may cause it at any time, so it is never another rare step's predecessor.
             return _after(None, rare.name, step)
         if call in DESTROYING:
             self._destruction, self._syncs = rare, 0
@@ -198,7 +198,7 @@ class Sites:
         return _after(before, rare.name, step)
 
     def _kind_of_write(self, step: FileStep, time: int) -> str:
-        """`write1` and `write2` are the first writes to an empty file, and `rewrite` comes after a long time."""
+        """Classify a write: `write1` and `write2` start an empty file, and `rewrite` follows a long pause."""
         count, last = (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * SELDOM))
         self._writes[step.path] = count + 1, time
         if count < FIRST_WRITES:
@@ -206,7 +206,7 @@ class Sites:
         return "rewrite" if time - last > SELDOM else "write"
 
     def _rare_step_before(self, rare: _Rare) -> _Rare | None:
-        """Operations in distant directories may go on at the same time, and their steps must not count."""
+        """Find a step's predecessor. Skip distant directories, where unrelated operations may run concurrently."""
         for each in reversed(self._recent):
             if rare.time - each.time < TOGETHER and _are_near(each.step.path, rare.step.path):
                 return each

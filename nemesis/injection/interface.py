@@ -1,4 +1,4 @@
-"""The contract of an injector of faults: what the runner asks of it, and what it reports."""
+"""The interface between the runner and a fault injector."""
 
 from collections.abc import Mapping
 from typing import Protocol
@@ -7,7 +7,7 @@ from ..fault import Effect, Fault, Unit
 
 
 class Listener(Protocol):
-    """Is told when a unit has begun or ended, and when another server leads in place of one that it has hit."""
+    """Is notified when a fault starts or ends, and when a new leader replaces the one that a fault targeted."""
 
     def began(self, unit: Unit) -> None: ...
     def failed_over(self, unit: int) -> None: ...
@@ -19,7 +19,7 @@ class Injector(Protocol):
 
     @property
     def effects(self) -> Mapping[int, Effect]:
-        """The effect of each unit that has begun, by its number."""
+        """The effect of each fault that has started, by id."""
 
     def inject(self, fault: Fault) -> None:
         """Choose the fault's targets, and begin it."""
@@ -28,10 +28,10 @@ class Injector(Protocol):
         """Inject the fault when its trigger fires."""
 
     def undo(self, unit: int) -> None:
-        """End a unit."""
+        """End the fault with this id."""
 
     def heal(self) -> None:
-        """End all units, and disarm all triggers."""
+        """End all faults, and disarm all triggers."""
 
     def given_up(self) -> None:
-        """A client has given up on an operation."""
+        """Record that a client's operation has timed out."""

@@ -17,16 +17,16 @@ class _Reaction(NamedTuple):
 
 
 class PacketCount:
-    """The world sets `servers`, and calls `hear` for each packet between two of them. Times are nanoseconds."""
+    """The runtime sets `servers`, and calls `hear` for each packet between two of them. Times are nanoseconds."""
 
     def __init__(self, *, needs_sends: bool = False) -> None:
         self.needs_sends = needs_sends
-        """Whether a world of external programs must call `hear_send`, which slows down each packet."""
+        """Whether a runtime for external programs must call `hear_send`, which slows down each packet."""
         self.servers: Mapping[str, ServerState] = {}
         self.packets: list[tuple[str, str]] = []
-        """The sender and the receiver of each packet of the present count."""
+        """The sender and receiver of each packet counted since `begin`."""
         self.first_speaker = ""
-        """The first server that sent any packet to a peer during the present count, even one that did not count."""
+        """The first server that sent any packet to a peer since `begin`, even one that did not count."""
         self.responder = ""
         """The server that last sent a message to a client. Only the simulator of nodes sets this and `replies`."""
         self.replies: list[str] = []
@@ -45,16 +45,16 @@ class PacketCount:
         return self.packets[0][0] if self.packets else ""
 
     def begin(self, wanted: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
-        """Count so many packets that these servers send to each other from now on.
+        """Start a count that completes after `wanted` packets between the servers in `among`.
 
-        Older packets do not count: those that a cut has held back arrive all at once, and would complete any count.
+        Packets sent earlier do not count: a partition's backlog arrives all at once, and would complete any count.
         """
         self.packets, self._wanted, self._among, self._since = [], wanted, among, now
         self._ending, self.first_speaker = ending, ""
         self._reactions.clear()
 
     def hear(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
-        """A packet has arrived, and its handler sends to `receivers`. Returns whether it completes the count."""
+        """Record a delivered packet whose handler sends to `receivers`. Return whether it completes the count."""
         if self.is_complete or sent < self._since or src not in self._among or dst not in self._among:
             return False
         self.first_speaker = self.first_speaker or src
@@ -82,7 +82,7 @@ class PacketCount:
         return self.is_complete
 
     def reply_class(self, index: int) -> str:
-        """One of `replies`. The index wraps around. Empty if there was no reply yet."""
+        """Return `replies[index]`, wrapping around, or "" if there has been no reply yet."""
         return self.replies[index % len(self.replies)] if self.replies else ""
 
     def _counts(self, receivers: Collection[str]) -> bool:

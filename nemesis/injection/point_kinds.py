@@ -1,7 +1,7 @@
 """The kinds of sites at which a traced server can be stopped.
 
-A *point* is a moment at which a server is about to take a step, and its *site* is the name of that place in the
-server's work. A site begins with its kind, as in `send: VOTE`. Only the sites of files have no such prefix.
+A *site* names a location in a server's execution, and a *point* is one visit to it, just before the server's next step.
+A site's name starts with its kind, as in `stall: …`. Only file sites have no such prefix.
 
 A new kind needs a call of `stops_at_site` in the tracer (points.hpp), a module with a `Namer`, and a row in `KINDS`.
 """
@@ -21,33 +21,34 @@ class Point(Protocol):
 
     @property
     def place(self) -> str:
-        """The point in a sentence, such as: before it wrote to `log.7`."""
+        """A description of the point, such as: before it wrote to `log.7`."""
 
     @property
     def operation(self) -> str:
-        """The step in a summary, such as `remove snap/#.db`."""
+        """A short name for the step, such as `remove snap/#.db`."""
 
 
 class Namer(Protocol):
-    """Names the points of one server, from its start until it ends."""
+    """Names the points of one server process, from its start until it exits."""
 
     def point_of(self, details: bytes, time: int) -> Point:
-        """`details` are those of the tracer's question. The time is that of the server's clock (nanoseconds)."""
+        """Return the point that the tracer's `details` describe. `time` is on the server's clock, in nanoseconds."""
 
 
 class SiteKind(NamedTuple):
     namer: Callable[[], Namer] | None
-    """None if the points are named from the program's code. The staller then chooses among them, and not the aimer."""
+    """None if the names come from the program's code. `ThreadSuspender` then selects points, not `CrashPointSelector`.
+    """
     family: Family = "kill"
-    """The fault that begins at its sites."""
+    """The fault type to inject at these sites."""
     rank: Callable[[str], int] = lambda site: 0
-    """0 for the sites at which bugs are likeliest, else 1."""
+    """Returns 0 for the sites that are most likely to expose bugs, and 1 for the rest."""
     repeated_step: Callable[[str], str] = lambda site: ""
-    """The step that a server may take again after it was stopped at a site, so that the run waits for it."""
+    """Returns the step that a server may retry after it was stopped at a site, so that the run can wait for it."""
 
 
 FILE: Final = "file"
-"""Every run asks about these sites, because its summary and its story need the calls on files."""
+"""Every run observes file sites, because its summary and key events need the file system calls."""
 KINDS: Final[Mapping[str, SiteKind]] = {
     FILE: SiteKind(file_points.Sites, rank=file_points.rank, repeated_step=file_points.rare_step),
     STALL: SiteKind(None, family=STALL),
@@ -68,7 +69,7 @@ def repeated_step(site: str) -> str:
 
 
 def family_at(site: str, aim: Aim) -> Family | None:
-    """The fault that the aim has for this site, if it has one."""
+    """Return the fault type that the crash-point settings assign to this site, if any."""
     kind = kind_of(site)
     if kind == FILE:
         return aim.at_syncs if file_points.is_at_sync(site) else aim.at_changes

@@ -1,4 +1,4 @@
-"""Counts the moments of the disks of traced servers, and finds the faults that wait for a point (point_kinds.py)."""
+"""Counts the disk events of traced servers, and finds the faults that a point triggers (point_kinds.py)."""
 
 from collections import Counter
 
@@ -10,7 +10,7 @@ from .suspension_points import STALL
 
 
 class Points:
-    """The part of the injector that follows the files of servers. It counts only between `begin` and `end`."""
+    """The part of the injector that tracks file system calls. It counts only between `begin` and `end`."""
 
     def __init__(self) -> None:
         self._operations: set[str] = set()
@@ -22,13 +22,13 @@ class Points:
 
     @property
     def moments(self) -> tuple[Trigger, ...]:
-        """A trigger for each server, moment and site. Its `n` is the count, so each number up to it can fire."""
+        """A trigger for each observed server, event and site. Its `n` is the count, so any `n` up to it can fire."""
         counts = self._counts.items()
         return tuple(Trigger(moment=moment, node=node, type=type_, n=count) for (node, moment, type_), count in counts)
 
     @property
     def operations(self) -> tuple[str, ...]:
-        """The operations on files that were seen, such as `remove snap/#.db`."""
+        """The observed file operations, such as `remove snap/#.db`."""
         return tuple(sorted(self._operations))
 
     def begin(self, aimer: CrashPointSelector | None) -> None:
@@ -43,14 +43,14 @@ class Points:
             self._counts[node, moment, type_] += 1
 
     def reach(self, node: str, point: Point, waiting: list[ArmedFault], now: int) -> ArmedFault | None:
-        """A server has come to a point. `waiting` are the triggers that match it. Returns the one that fires."""
-        if kind_of(point.site) != STALL:  # Most visits of those are not seen.
+        """Record that a server reached a point that matches the `waiting` faults. Return the fault to fire, if any."""
+        if kind_of(point.site) != STALL:  # Most visits to stall points are not reported.
             self.count(node, "point", point.site)
         if self._is_counting and kind_of(point.site) == FILE:
             self._operations.add(point.operation)
-        for one in waiting:
-            one.seen += 1
-        fired = next((one for one in waiting if one.seen == one.trigger.n), None)
+        for armed in waiting:
+            armed.seen += 1
+        fired = next((armed for armed in waiting if armed.seen == armed.trigger.n), None)
         if fired is None and self._aimer and (fault := self._aimer.choose(node, point.site, now)):
             assert isinstance(fault.at, Trigger)
             fired = ArmedFault(fault, fault.at, ends=False)

@@ -1,6 +1,6 @@
-"""The abilities that a world offers to the injector of faults, such as killing a server or cutting a link.
+"""The primitives that a mode provides to the fault injector, such as killing a server or cutting a link.
 
-Nodes are given by name. Times are nanoseconds.
+Nodes are identified by name. Times are nanoseconds.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -39,14 +39,14 @@ class ServerState(Protocol):
 
     @property
     def tries(self) -> int:
-        """The number of starts since it last served; always 0 in a world that does not wait for servers to serve."""
+        """The number of starts since it last served. Always 0 in a mode that does not wait for servers to serve."""
 
     @property
     def node(self) -> Any:
-        """The memory that the fault model may ask about."""
+        """The in-memory state that the fault model's callbacks may inspect."""
 
     def believes(self) -> str:
-        """The role that a server that is up has now."""
+        """Return a live server's current role."""
 
 
 class Time(Protocol):
@@ -54,7 +54,7 @@ class Time(Protocol):
     def now(self) -> int: ...
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None: ...
     def standstill(self) -> AbstractContextManager[None]:
-        """Keep the state of all servers fixed, as far as the world can, while a fault is aimed and begun."""
+        """Freeze all servers, as far as the mode can, while a fault's targets are selected and it starts."""
 
 
 class Servers(Protocol):
@@ -67,80 +67,80 @@ class Servers(Protocol):
 
 
 class Links(Protocol):
-    """The directions between nodes. The effect counts the messages or packets that a fault has hit."""
+    """The directed links between nodes. `effect` counts the messages or packets that a fault affects."""
 
     def cut(self, src: str, dst: str, effect: Effect) -> None: ...
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
         """Begin any other fault on this link, including a partition that rejects connections."""
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End the unit's fault on this link, and release the messages that it has kept back."""
+        """End a fault on this link, and release the messages that it held."""
 
 
 class Clocks(Protocol):
     def drift(self, name: str, gain: int) -> None:
-        """Make a server's clock run faster than time, by parts per billion."""
+        """Speed up a server's clock by `gain` parts per billion. A negative gain slows it down."""
 
     def jump(self, name: str, step: int) -> None: ...
 
 
 class Resources(Protocol):
-    """The processor time and the files of servers."""
+    """Faults on a server's CPU time and files."""
 
     def hamper(self, name: str, fault: Fault, effect: Effect) -> None: ...
     def relieve(self, name: str, unit: int) -> None: ...
 
 
 class Power(Protocol):
-    """The disks of a database's servers, which a kill leaves as they are."""
+    """The disks of external programs, which a plain kill leaves intact."""
 
     def track_writes(self, name: str) -> str:
-        """Record the writes of a paused server from now on. Returns why they cannot be dropped; "" if they can."""
+        """Start recording a paused server's writes. Return the reason why they cannot be dropped, or ""."""
 
     def drop_writes(self, name: str) -> Sequence[Loss]:
         """Drop the unsynced writes of a server that was killed."""
 
     def corrupt(self, name: str, random: Random) -> str:
-        """Damage a stored file of a server that was killed. Returns its path and the damage; "" if it has none."""
+        """Damage a file of a killed server. Return its path and the damage, or "" if it has no data files."""
 
 
 class Disks(Protocol):
     """The real files of servers that lose their unsynced writes whenever a fault kills them."""
 
     def lose_unsynced(self, name: str, family: Family) -> Sequence[Loss]:
-        """Damage the files of a server that was killed, as the family says."""
+        """Damage a killed server's files according to the fault type."""
 
 
 class Writes(Protocol):
     def block_writes(self, name: str, time: int) -> None:
-        """Let a server's changes of files wait for so long, as on a busy disk. Its other threads go on."""
+        """Block a server's file changes for `time`, as on a busy disk. Its other threads keep running."""
 
 
 class Simulator(Protocol):
-    """The further abilities of the tracer."""
+    """The additional primitives of the tracer."""
 
     def skip(self, name: str, time: int) -> None:
-        """Set all clocks of a server forwards, as if it had stood still for so long."""
+        """Advance all of a server's clocks, as if it had been paused for `time`."""
 
     def lose_all(self, name: str) -> None:
-        """Let the server's next power failure keep none of its unsynced data."""
+        """Make the server's next power failure lose all unsynced data."""
 
     def ask_at(self, kind: str) -> None:
-        """Tell the injector of the points of this kind from now on. Not to be called while a server runs."""
+        """Report points of this kind to the injector from now on. Do not call this while a server is executing."""
 
     def ask_at_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
-        """Let this function answer each thread at a stall point from now on (thread_suspender.py)."""
+        """Call `decide` from now on for threads that reach a stall point (thread_suspender.py)."""
 
     def end_stall(self, name: str, unit: int) -> None:
-        """Let the thread go on that stands for this unit, if it still does."""
+        """Resume the thread that this fault suspended, if it is still suspended."""
 
 
 class Admin(Protocol):
-    """The client that carries out administrative operations."""
+    """The client that executes administrative operations."""
 
     @property
     def open(self) -> int | None:
-        """The number of the operation that it works on."""
+        """The number of the operation in progress, or None."""
 
     def invoke(self, op: Invocation) -> None: ...
     def discard(self) -> None: ...
@@ -148,7 +148,7 @@ class Admin(Protocol):
 
 @dataclass(frozen=True)
 class FaultPrimitives:
-    """The abilities of one world. A world leaves out the levers that it does not have."""
+    """The fault primitives of one mode. Unsupported ones are None."""
 
     time: Time
     servers: Servers
@@ -161,7 +161,7 @@ class FaultPrimitives:
     simulator: Simulator | None = None
     admin: Admin | None = None
     sent: Callable[[], Mapping[str, int]] = dict
-    """Counts the messages so far by the name of their class."""
+    """Returns the number of messages sent so far, by class name."""
 
 
 def require(primitive: P | None, family: Family) -> P:

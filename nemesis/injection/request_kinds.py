@@ -1,6 +1,7 @@
-"""Counts the kinds of requests that a run has sent so far, and chooses the one at which a fault is aimed.
+"""Counts a run's requests by type, and selects the type that a request fault targets.
 
-A poll comes a hundred times as often as a payment, so the choice is among kinds and not among requests.
+A poll is a hundred times as frequent as a payment, so the selection is among types and not among requests. A
+*straggler* is a `requests.delay` fault without a `delay`: it holds requests until the fault ends.
 """
 
 from collections import Counter
@@ -12,23 +13,23 @@ from typing import Final, NamedTuple
 from ..fault import Fault
 
 WRITE: Final = 5
-"""The weight of a kind that changes something, against 1 for a read.
+"""The weight of a write, relative to a read.
 
-Within a transaction, a write only weighs so much for a plain delay. A loss or a kill there ends in a rollback.
+Inside a transaction, a write has this weight only for a plain delay, because a loss or a kill just causes a rollback.
 """
 REWRITE, LONE_REWRITE = 20, 200
-"""Further factors for a straggler, if its kind sets the same row or key again and again.
+"""Extra weight factors for a straggler, if the request type repeatedly overwrites the same row or key.
 
-Outside of a transaction it holds no lock, so that newer writes can pass it.
+The larger one applies outside a transaction, where the request holds no lock and newer writes can overtake it.
 """
 OFTEN: Final = 3
-"""A kind that came less often may not come again, and weighs less."""
+"""A type seen fewer times than this may not recur, so it has a lower weight."""
 TRIED: Final = 4
-"""Each earlier fault of the same sort divides the weight by this."""
+"""Each earlier, similar fault on a request type divides its weight by this."""
 
 
 class InFlightMessage(NamedTuple):
-    """A request or its answer. `overwrites` names the row or key that it sets without regard to its old value."""
+    """A request or its response. `overwrites` names the row or key that it sets regardless of the old value."""
 
     kind: str
     writes: bool = False
@@ -60,14 +61,14 @@ class _Kind:
 
 
 class RequestKinds:
-    """The kinds of one run."""
+    """The request types observed in one run."""
 
     def __init__(self) -> None:
         self._kinds: dict[str, _Kind] = {}
         self._tries: Counter[tuple[object, ...]] = Counter()
 
     def see(self, request: InFlightMessage, link: tuple[str, str]) -> None:
-        """A request has been sent."""
+        """Record a sent request."""
         kind, overwrites = self._kinds.setdefault(request.kind, _Kind(request)), request.overwrites
         kind.count += 1
         kind.links.add(link)
@@ -76,19 +77,20 @@ class RequestKinds:
             kind.overwritten.add(overwrites)
 
     def choose(self, fault: Fault, links: Collection[tuple[str, str]], random: Random) -> str:
-        """A kind that was sent on one of these links; "" if there is none, which means any."""
-        way = fault.family, fault.shape, fault.on, _is_straggler(fault)
+        """Select a request type that was sent on one of these links. If there is none, return "", which matches any."""
+        fault_key = fault.family, fault.shape, fault.on, _is_straggler(fault)
         names = [name for name, kind in self._kinds.items() if not kind.links.isdisjoint(links)]
         if not names:
             return ""
-        fewest = min(self._tries[name, way] for name in names)
-        again = 0 if _is_straggler(fault) else 1 / TRIED
-        weights = [self._kinds[name].weight(fault) * again ** (self._tries[name, way] - fewest) for name in names]
+        fewest = min(self._tries[name, fault_key] for name in names)
+        repeat_factor = 0 if _is_straggler(fault) else 1 / TRIED
+        weights = [
+            self._kinds[name].weight(fault) * repeat_factor ** (self._tries[name, fault_key] - fewest) for name in names
+        ]
         [chosen] = random.choices(names, weights)
-        self._tries[chosen, way] += 1
+        self._tries[chosen, fault_key] += 1
         return chosen
 
 
 def _is_straggler(fault: Fault) -> bool:
-    """Whether its requests wait until it ends."""
     return fault.family == "requests.delay" and not fault.delay

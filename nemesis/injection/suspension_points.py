@@ -1,4 +1,4 @@
-"""Stall points: the places in a server's code at which one thread can stand while the others go on."""
+"""Stall points: the code locations at which one thread can be suspended while the others keep running."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 from splitbrain.support.lists import listed
 
 STALL: Final = "stall"
-"""The kind of these sites, and the family of their fault."""
+"""The site kind of stall points, and the fault type that suspends a thread."""
 NEVER: Final = (1 << 63) - 1
 LOOKED_UP, NAMED = 12, 3
-"""Of the points that other threads have passed, so many are looked up in the source, and so many names are told."""
+"""How many of the points that other threads passed are looked up in the source, and how many names are reported."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -20,7 +20,7 @@ class SuspensionPoint:
     """A `Point`. Its site has no address and no line, so it survives most changes of the program."""
 
     symbol: str
-    """That of its function; "" at a system call."""
+    """The symbol of the enclosing function, or "" at a system call."""
     step: str
     """Such as: before pthread_mutex_lock #2."""
     is_plain: bool = False
@@ -28,9 +28,9 @@ class SuspensionPoint:
     is_standard: bool = False
     """Whether the function belongs to the standard library."""
     in_source: Callable[[], str]
-    """Gives its `place` with the names and lines of the source code. That is slow, and so is the next."""
+    """Returns `place` with source names and line numbers. Like `function`, it is slow."""
     function: Callable[[], str]
-    """Gives the name of its function or system call."""
+    """Returns the name of the function or system call."""
 
     @cached_property
     def site(self) -> str:
@@ -46,7 +46,14 @@ class SuspensionPoint:
 
 
 class SuspensionDecision(NamedTuple):
-    """The answer to a thread at a point (`StallAnswer` in the tracer). Times are nanoseconds of the server's clock."""
+    """The decision for a thread at a point (`StallAnswer` in the tracer). Times are nanoseconds on the server's clock.
+
+    Attributes:
+        stands: How long the thread is suspended. With 0 it continues.
+        rests_until: The tracer does not report this point again before this time.
+        unit: The fault's id.
+        watches: Whether all points are reported again at once, to show what the other threads do meanwhile.
+    """
 
     stands: int = 0
     rests_until: int = NEVER
@@ -55,7 +62,7 @@ class SuspensionDecision(NamedTuple):
 
 
 def meanwhile(standing: SuspensionPoint, passed: Iterable[SuspensionPoint]) -> str:
-    """Such as: ran `store`. Functions come first whose names begin like that of the standing one."""
+    """Describe what other threads did, as in: ran `store`. Prefer symbols that start like the suspended one."""
 
     def distance(point: SuspensionPoint) -> tuple[int, ...]:
         shared = len(commonprefix([point.symbol, standing.symbol]))  # noqa: RUF071

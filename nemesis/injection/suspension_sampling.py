@@ -1,14 +1,15 @@
-"""Draws the visits of stall points at which a thread stands, and for how long.
+"""Randomly decides at which visits to stall points a thread is suspended, and for how long.
 
-A point rests after each visit, and the longer the more points are in use. So each gets about equally many stalls,
-however often threads come by: a rare point is tried at most visits, and one in a loop hardly more often.
+After each visit a point *rests*: it is ignored for a time that grows with the number of points in use. Every point thus
+gets about the same number of stalls. A rare point is tried at most visits, and one in a hot loop hardly more often.
 
-A run has three kinds of phases, because stalls get in each other's way:
+Stalls interfere with each other, so a run alternates between three types of phases:
 
-all points     finds the races between two requests soonest.
-few points     lets a compaction come to its race. After a stall at each point, it would find all keys overwritten.
-open points    are those at which a standing thread has not held up the writes of others. Some threads stand all the
-               time, so they do when a compaction or a checkpoint passes.
+- All points are eligible. This finds races between two requests fastest.
+- Few points are eligible, so that a compaction can reach its race. After a stall at every point, it would find all keys
+  overwritten.
+- Only *open* points are eligible: points at which a suspended thread did not block other threads' writes. Some threads
+  are suspended at all times, and so also when a compaction or a checkpoint runs.
 """
 
 import heapq
@@ -26,30 +27,30 @@ from .suspension_points import NEVER, SuspensionPoint
 
 class Draw(NamedTuple):
     stands: int
-    """0 if the thread goes on."""
+    """How long the thread is suspended. With 0 it continues."""
     rests: int
 
 
 class StallDraws:
-    """Each draw depends on its server, site and visit, so a further visit elsewhere does not shift it."""
+    """Samples stalls. Each visit is seeded by its server, site and number, so other visits do not shift its stream."""
 
     def __init__(self, rules: Stalls, seed: int) -> None:
         self._rules, self._seed = rules, seed
         self._tries = Counter(dict(rules.tried))
-        """The stalls at each site, in this run and in earlier ones."""
+        """The number of stalls at each site, including earlier runs."""
         self._latest: deque[tuple[str, float]] = deque(maxlen=search_tuning.COMPARED_VISITS)
         """The site and the weight of each of the latest visits."""
         self._visits: Counter[tuple[str, str]] = Counter()
         self._resting: defaultdict[str, list[int]] = defaultdict(list)
-        """For each server, a heap of the times at which its points in use come back."""
+        """For each server, a heap of the times at which its points' rests end."""
         self._open: set[str] = set()
         self._next_open = 0
         """The earliest time of the next stall in a phase of open points."""
         self._covered_until = self._paid_until = 0
-        """The end of the last stall, and the time by which the stalls so far are within their share of the time."""
+        """The end of the last stall, and the time by which the stalls so far fit within `Stalls.share`."""
 
     def draw(self, server: str, point: SuspensionPoint, now: int, *, may_stand: bool, standing: int = 0) -> Draw:
-        """A thread has come to a point whose rest is over, while others are `standing`. Times are nanoseconds."""
+        """Sample the stall and the next rest for a visit, in nanoseconds. `standing` counts the suspended threads."""
         rules, site = self._rules, point.site
         if site in rules.spared or (rules.only and site not in rules.only):
             return Draw(0, NEVER)
@@ -63,23 +64,24 @@ class StallDraws:
         else:
             length = self._length(random, now, is_behind=is_behind) if self._is_in_turn(site, now) else 0
         has_room = standing < search_tuning.TOGETHER + is_behind and length >= rules.shortest
-        stands = length if may_stand and has_room and random.random() < chance else 0
-        if stands:
+        duration = length if may_stand and has_room and random.random() < chance else 0
+        if duration:
             self._tries[site] += 1
             if is_open_phase:
-                self._next_open = now + round(stands * search_tuning.BETWEEN_OPEN)
+                self._next_open = now + round(duration * search_tuning.BETWEEN_OPEN)
             else:
-                self._pay(now, stands)
-        return Draw(stands, stands + 1 + self._rest(server, now, random, is_first=is_first))
+                self._pay(now, duration)
+        return Draw(duration, duration + 1 + self._rest(server, now, random, is_first=is_first))
 
     def learn_open(self, site: str) -> None:
-        """Other threads have gone on writing while one stood at this site."""
+        """Mark a site as open: other threads kept writing while one was suspended there."""
         self._open.add(site)
 
     def _length(self, random: Random, now: int, *, is_behind: bool) -> int:
         length = round(log_uniform(random, self._rules.shortest, self._rules.longest))
         credit = self._rules.longest * (search_tuning.CREDIT_OF_RARE if is_behind else 1)
-        if self._paid_until > now + credit:  # Only the time is left in which another thread stands anyway.
+        # Over budget: use only the time in which another thread is suspended anyway.
+        if self._paid_until > now + credit:
             return min(length, self._covered_until - now)
         return length
 
@@ -91,7 +93,10 @@ class StallDraws:
         )
 
     def _chance(self, point: SuspensionPoint, *, is_first: bool) -> tuple[float, bool]:
-        """The chance halves with each try that the site is ahead of the others. Also says whether it is far behind."""
+        """Return the probability of a stall, and whether the site has had far fewer tries than the average.
+
+        The probability halves with each try by which the site is ahead of the average.
+        """
         if self._rules.only:
             return 1, False
         if is_first and not self._tries[point.site]:
@@ -99,18 +104,18 @@ class StallDraws:
         weight = search_tuning.PLAIN_POINT if point.is_plain or point.is_standard else 1
         level = self._tries[point.site] / weight
         self._latest.append((point.site, weight))
-        usual = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
-        return weight * 0.5 ** max(0, level - usual), level + 1 < usual * search_tuning.FAR_BEHIND
+        average = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
+        return weight * 0.5 ** max(0, level - average), level + 1 < average * search_tuning.FAR_BEHIND
 
     def _is_in_turn(self, site: str, now: int) -> bool:
-        """Whether the site is among those of this phase."""
+        """Return whether the site is eligible in the current phase."""
         phase = str(now // search_tuning.PHASE)
         share = stream(self._seed, "stall", "phase", phase).choice(search_tuning.POINTS_OF_PHASE)
         share = max(share, search_tuning.LEAST_POINTS / len(self._visits))
         return bool(self._rules.only) or stream(self._seed, "stall", "phase", phase, site).random() < share
 
     def _pay(self, now: int, length: int) -> None:
-        """Time in which several threads stand counts once."""
+        """Charge a stall to the time budget. Overlapping stalls count once."""
         added = max(0, now + length - max(now, self._covered_until))
         self._covered_until = max(self._covered_until, now + length)
         self._paid_until = max(self._paid_until, now) + int(added / self._rules.share)

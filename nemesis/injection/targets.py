@@ -1,4 +1,4 @@
-"""Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
+"""Selects a fault's targets when it fires, from its selector, its shape and the fault model."""
 
 import math
 from collections import Counter
@@ -29,22 +29,28 @@ DIRECTIONS: Mapping[str, tuple[int, ...]] = {"": (-1, 1), "ahead": (1,), "behind
 def resolve(
     fault: Fault, cluster: ClusterState, model: FaultModel, random: Random, *, beyond_tolerance: bool = False
 ) -> Unit:
-    """The fault with the nodes or links that it hits, kept within the fault model.
+    """Select the nodes or links that a fault affects, within the fault model.
 
-    Selectors draw from the servers that are up: `one` of them, a `minority` (as many as are fewer than half, at least
-    one), a `majority` (as few as are more than half), `all`; `primaries` are those in a role of PRIMARY_ROLES, and
-    `trigger` is the node at which the trigger fired; `role:NAME` those in that role, `unit:N` those that another unit
-    hit. All these mean `one` where nobody qualifies. `group` are all of one group, `others:N` whom a unit did not hit.
+    Selectors choose among the servers that are up, and generally fall back to `one` if no server qualifies:
 
-    A kill is beyond the model if more of the group would be down than it tolerates, if more would be down or paused,
-    taken together, than the larger of its two limits, or if the node's memory cannot be spared; a pause likewise.
-    Nodes beyond it are left out; if none is left, the fault becomes a weaker one that the model allows.
-    Links of groups that may not be cut are left alone, and clocks go wrong by no more than the model says. Whatever
-    was changed is said in `downgraded`. `beyond_tolerance` lifts all this; clients are never stopped.
+        one, all     one random server, or every server
+        minority     the most servers that are fewer than half, but at least one
+        majority     the fewest servers that are more than half
+        group        all servers of a random group
+        primaries    the servers with a role in PRIMARY_ROLES
+        role:NAME    the servers with that role
+        trigger      the node at which the trigger fired
+        unit:N       the targets of fault N
+        others:N     the servers that fault N did not target
 
-    ANY_CLASS becomes a class of messages that were sent so far, a rare one more often than its share.
+    A kill or pause exceeds the model if it breaks its group's limit, or if more servers would be down or paused in
+    total than the larger of the two limits. A kill also does if the system needs the node's memory. Such nodes are
+    skipped, and if none remains, the fault falls back to a weaker type. Links of groups that may not be cut are
+    skipped, and clock errors are capped. `downgraded` explains skipped targets and fallbacks. `beyond_tolerance` lifts
+    these limits, but clients are never stopped.
 
-    All randomness comes from `random`: equal arguments give equal units.
+    ANY_CLASS becomes one of the message classes sent so far, with a bias towards rare ones. All randomness comes from
+    `random`, so equal arguments give equal results.
     """
     if fault.type == ANY_CLASS and fault.family not in REQUESTS:
         sent = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
@@ -53,7 +59,7 @@ def resolve(
     if fault.outage and (model.leaders or model.foreign):
         deposes = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
         if fault.on == "leader" and fault.linger and cluster.leaders and not deposes:
-            # It fell into an election and hit a follower, so there is no failover to wait for.
+            # The outage began during an election and hit a follower, so there is no failover to wait for.
             return replace(unit, fault=replace(unit.fault, lasts=min(fault.lasts, fault.linger), linger=0))
         return replace(unit, deposes=deposes)
     return unit
@@ -65,7 +71,7 @@ def _aim(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random,
         return _send_away(fault, cluster, model, random)
     if fault.family == "idle":
         return Unit(fault=fault, nodes=tuple(sorted(cluster.groups)))
-    if fault.family == "stall":  # The thread stands already, if that is tolerated (thread_suspender.py).
+    if fault.family == "stall":  # `ThreadSuspender` has already checked the fault model and suspended the thread.
         nodes = (cluster.trigger,) if cluster.trigger else ()
         return Unit(fault=fault, nodes=nodes, chosen=nodes)
     if fault.family in STOPS:
@@ -87,24 +93,24 @@ def _aim(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random,
 
 
 def _stop(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
-    wanted = fault.family
-    chosen = _select(fault.on, _stoppable(wanted, cluster, model), cluster, random)
-    nodes, objection = admit(wanted, chosen, cluster, model)
-    if nodes or not objection:
-        downgraded = f"no more, since {objection}" if objection else ""
+    family = fault.family
+    chosen = _select(fault.on, _stoppable(family, cluster, model), cluster, random)
+    nodes, reason = admit(family, chosen, cluster, model)
+    if nodes or not reason:
+        downgraded = f"no more, since {reason}" if reason else ""
         return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=downgraded)
-    for weaker in FAMILIES[wanted].weaker:
+    for weaker in FAMILIES[family].weaker:
         nodes, _ = admit(weaker, chosen, cluster, model)
         if nodes:
-            downgraded = f"instead of {wanted}, since {objection}"
+            downgraded = f"instead of {family}, since {reason}"
             return Unit(fault=replace(fault, family=weaker), nodes=nodes, chosen=nodes, downgraded=downgraded)
-    return Unit(fault=fault, downgraded=objection)
+    return Unit(fault=fault, downgraded=reason)
 
 
 def _send_away(fault: Fault, cluster: ClusterState, model: FaultModel, random: Random) -> Unit:
-    """As many of the selected servers as the system promises to serve without, leaders first.
+    """Select as many servers as the system guarantees to stay available without, leaders first.
 
-    Servers that have stopped for good or lost a disk count as away already.
+    Servers that have failed permanently or lost a disk already count as unavailable.
     """
     present = sorted(cluster.up - cluster.starting - cluster.paused - cluster.lost)
     missing = Counter(group for name, group in cluster.groups.items() if name not in present)
@@ -121,20 +127,22 @@ def _send_away(fault: Fault, cluster: ClusterState, model: FaultModel, random: R
 
 
 def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
-    """Clocks of servers whose groups may have wrong ones, and that are right at present: up to half the bound or more,
-    fast or slow, so that two of them differ by as much as they may."""
-    drift = fault.family == "clock.drift"
-    wrong = cluster.drifting if drift else cluster.jumped
+    """Select clocks that may be skewed and do not have this fault yet.
+
+    Each error is between half of the bound and the full bound, so that a fast and a slow clock differ widely.
+    """
+    is_drift = fault.family == "clock.drift"
+    skewed = cluster.drifting if is_drift else cluster.jumped
 
     def bound(name: str) -> float:
-        asked = fault.rate * PER_BILLION if drift else fault.largest_jump
+        requested = fault.rate * PER_BILLION if is_drift else fault.largest_jump
         if model is None:
-            return asked
+            return requested
         tolerance = model.tolerance(cluster.groups[name])
-        return min(asked, tolerance.drift * PER_BILLION if drift else tolerance.jump)
+        return min(requested, tolerance.drift * PER_BILLION if is_drift else tolerance.jump)
 
-    right = [name for name in sorted(cluster.groups) if name not in wrong and bound(name) > 0]
-    chosen = [name for name in _select(fault.on, right, cluster, random) if name in right] if right else []
+    eligible = [name for name in sorted(cluster.groups) if name not in skewed and bound(name) > 0]
+    chosen = [name for name in _select(fault.on, eligible, cluster, random) if name in eligible] if eligible else []
     signs = DIRECTIONS[fault.shape]
     amounts = {name: random.choice(signs) * int(random.uniform(0.5, 1) * bound(name)) for name in sorted(chosen)}
     downgraded = "" if amounts else "every clock that may go wrong is wrong already"
@@ -148,14 +156,18 @@ def _disturb_clocks(fault: Fault, cluster: ClusterState, model: FaultModel | Non
 
 
 def _hamper(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
-    """Servers that are up, whose groups bear it, and that no other unit hampers in the same way."""
-    already = cluster.hampered.get(fault.family, frozenset())
+    """Select live servers that tolerate this resource fault and do not have it yet."""
+    affected = cluster.hampered.get(fault.family, frozenset())
 
     def bears(name: str) -> bool:
         return model is None or tolerates(model.tolerance(cluster.groups[name]), fault.family, model)
 
-    free = [name for name in sorted(cluster.up) if name not in already and bears(name)]
-    nodes = tuple(sorted(name for name in _select(fault.on, free, cluster, random) if name in free)) if free else ()
+    eligible = [name for name in sorted(cluster.up) if name not in affected and bears(name)]
+    nodes = (
+        tuple(sorted(name for name in _select(fault.on, eligible, cluster, random) if name in eligible))
+        if eligible
+        else ()
+    )
     downgraded = "" if nodes else "no server is left to hit"
     return Unit(fault=fault, nodes=nodes, chosen=nodes, downgraded=downgraded)
 
@@ -166,15 +178,15 @@ def _administer(fault: Fault, cluster: ClusterState, model: FaultModel, random: 
         offered = operation in model.admin
         reason = "the operation before was not done" if offered else f"the system has no operation {operation!r}"
         return Unit(fault=fault, operation=operation, downgraded=reason)
-    given = cluster.administer(operation, random)
-    downgraded = "there was nothing to do" if given is None else ""
-    return Unit(fault=fault, operation=operation, input=given, downgraded=downgraded)
+    argument = cluster.administer(operation, random)
+    downgraded = "there was nothing to do" if argument is None else ""
+    return Unit(fault=fault, operation=operation, input=argument, downgraded=downgraded)
 
 
 def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, random: Random) -> Unit:
     servers, clients = tuple(sorted(cluster.groups)), tuple(sorted(cluster.clients))
-    aimed_at_clients = cluster.trigger in clients and fault.on == "trigger"
-    candidates = [cluster.trigger] if aimed_at_clients and cluster.trigger else sorted(cluster.up) or list(servers)
+    targets_client = cluster.trigger in clients and fault.on == "trigger"
+    candidates = [cluster.trigger] if targets_client and cluster.trigger else sorted(cluster.up) or list(servers)
     chosen = _select(fault.ends[0], candidates, cluster, random)
     nodes = Nodes(servers, clients, tuple(sorted(name for name in chosen if name in (*servers, *clients))))
     if len(fault.ends) > 1:
@@ -185,9 +197,9 @@ def _disturb(fault: Fault, cluster: ClusterState, model: FaultModel | None, rand
         grudge = SHAPES[fault.shape].draw(nodes, random)
     else:
         grudge = _links_of(nodes, "" if fault.family in REQUESTS else fault.shape)
-    kept = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
-    spared = [name for name in sorted(kept) if any(name in link for link in grudge)]
-    allowed = tuple(filter(kept.isdisjoint, grudge)) if spared else grudge
+    protected = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
+    spared = [name for name in sorted(protected) if any(name in link for link in grudge)]
+    allowed = tuple(filter(protected.isdisjoint, grudge)) if spared else grudge
     downgraded = f"not the links of {' '.join(spared)}, which the system relies on" if spared else ""
     return Unit(fault=fault, grudge=allowed, chosen=nodes.chosen, downgraded=downgraded)
 
@@ -198,20 +210,20 @@ MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
     "replies": lambda src, dst: dst and not src,
     "servers": lambda src, dst: not src and not dst,
 }
-"""Which messages a message fault is about, by whether sender and receiver are clients, which never talk."""
+"""For each message fault shape, a filter on (sender is a client, receiver is a client). Two clients never talk."""
 
 
 @lru_cache(64)
-def _links_of(nodes: Nodes, which: str) -> tuple[tuple[str, str], ...]:
-    """Every link (src, dst) that ends at a chosen node and carries such messages."""
-    everyone = sorted((*nodes.servers, *nodes.clients))
-    wanted, chosen, clients = MESSAGES[which], set(nodes.chosen), set(nodes.clients)
-    links = (link for link in permutations(everyone, 2) if not chosen.isdisjoint(link))
-    return tuple(link for link in links if wanted(link[0] in clients, link[1] in clients))
+def _links_of(nodes: Nodes, shape: str) -> tuple[tuple[str, str], ...]:
+    """Return every link (src, dst) from or to a chosen node that carries messages of this shape."""
+    all_nodes = sorted((*nodes.servers, *nodes.clients))
+    matches, chosen, clients = MESSAGES[shape], set(nodes.chosen), set(nodes.clients)
+    links = (link for link in permutations(all_nodes, 2) if not chosen.isdisjoint(link))
+    return tuple(link for link in links if matches(link[0] in clients, link[1] in clients))
 
 
 def _stoppable(family: Family, cluster: ClusterState, model: FaultModel | None) -> list[str]:
-    """The servers among which a kill or a pause chooses: those the model allows it for, or all if it allows none."""
+    """Return the candidates for a kill or pause: the running servers whose group allows it, or else all of them."""
     running = sorted(cluster.up - cluster.paused if family == "pause" else cluster.up)
     if model is None:
         return running
@@ -221,7 +233,7 @@ def _stoppable(family: Family, cluster: ClusterState, model: FaultModel | None) 
 
 
 def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: Random) -> list[str]:
-    """The chosen nodes, in random order, or in the given order if they are named."""
+    """Return the nodes that a selector chooses. Their order is random, unless the selector lists them by name."""
     half = len(candidates) // 2
     size = {"one": 1, "minority": max(1, (len(candidates) - 1) // 2), "majority": half + 1, "all": len(candidates)}
     if on in size:
@@ -230,29 +242,29 @@ def _select(on: str, candidates: Sequence[str], cluster: ClusterState, random: R
         return [each for each in candidates if each == cluster.trigger] or _select("one", candidates, cluster, random)
     reference = reference_in(on)
     if on == "primaries":
-        found = [each for each in candidates if cluster.roles.get(each) in PRIMARY_ROLES]
+        matches = [each for each in candidates if cluster.roles.get(each) in PRIMARY_ROLES]
     elif reference.kind == "role":
-        found = [each for each in candidates if cluster.roles.get(each) == reference.name]
+        matches = [each for each in candidates if cluster.roles.get(each) == reference.name]
     elif reference.unit is not None:
         hit = cluster.hit.get(reference.unit, ())
-        found = [each for each in candidates if (each in hit) != (reference.kind == "others")]
+        matches = [each for each in candidates if (each in hit) != (reference.kind == "others")]
         if reference.kind == "rest":
-            shuffled = random.sample(found, len(found))
+            shuffled = random.sample(matches, len(matches))
             return sorted(shuffled, key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
     elif on in BY_SUCCESSION and on not in cluster.groups:
-        found = [each for each in candidates if each in _by_succession(on, cluster)]
-        found = random.sample(found, 1) if found and on == "follower" else found
+        matches = [each for each in candidates if each in _by_succession(on, cluster)]
+        matches = random.sample(matches, 1) if matches and on == "follower" else matches
     elif on == "group":
-        one = random.choice(sorted({cluster.groups[each] for each in candidates if each in cluster.groups}) or [""])
-        found = [each for each in candidates if cluster.groups.get(each) == one]
+        group = random.choice(sorted({cluster.groups[each] for each in candidates if each in cluster.groups}) or [""])
+        matches = [each for each in candidates if cluster.groups.get(each) == group]
     else:
         return [each.strip() for each in on.split(",")]
-    return random.sample(found, len(found)) or _select("one", candidates, cluster, random)
+    return random.sample(matches, len(matches)) or _select("one", candidates, cluster, random)
 
 
 def _by_succession(on: str, cluster: ClusterState) -> Sequence[str]:
-    """The latest server to lead that still does, the one that led before it, or all others."""
+    """Resolve `leader` (the newest current leader), `ex-leader` (the newest other one) or `followers` (the rest)."""
     leader = [name for name in cluster.leaders if cluster.roles.get(name) in PRIMARY_ROLES][-1:]
-    before = [name for name in cluster.leaders if name not in leader][-1:]
-    others = [name for name in cluster.groups if name not in leader + before]
-    return {"leader": leader, "ex-leader": before, "followers": others, "follower": others}[on]
+    ex_leader = [name for name in cluster.leaders if name not in leader][-1:]
+    others = [name for name in cluster.groups if name not in leader + ex_leader]
+    return {"leader": leader, "ex-leader": ex_leader, "followers": others, "follower": others}[on]

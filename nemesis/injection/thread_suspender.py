@@ -1,6 +1,6 @@
-"""Decides whether a thread stands at a stall point: because a fault of the plan waits there, or a stall is drawn.
+"""Decides whether to suspend a thread at a stall point, for a scheduled fault or at random.
 
-A drawn stall becomes a fault with a trigger, like a written one. So it can be repeated without the others.
+A random stall is recorded as a fault with a trigger, like a handwritten one, so it can be replayed without the others.
 """
 
 from collections import Counter
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 def planned_sites(plan: Plan) -> set[str]:
-    """The stall points at which faults of the plan wait."""
+    """Return the stall points that trigger the plan's faults."""
     triggers = (each.at for each in plan.faults if isinstance(each.at, Trigger))
     return {each.type for each in triggers if each.moment == "point" and kind_of(each.type) == STALL}
 
@@ -41,20 +41,20 @@ class _Standing:
     server: str
     point: SuspensionPoint
     until: int
-    """Before this time the thread surely stands. It goes on by its own clock, shortly before its fault ends."""
+    """The thread is certainly suspended until this time. It resumes by its own clock, just before its fault ends."""
     passed: dict[SuspensionPoint, None] = field(default_factory=dict)
-    """The points that other threads of the server have passed meanwhile, as far as they were seen."""
+    """The observed points that the server's other threads have passed during the stall."""
     synced: dict[str, None] = field(default_factory=dict)
-    """The same for the files that they have synced."""
+    """The files that they have synced during the stall."""
     syncs: int = 0
     has_seen_checkpoint: bool = False
     is_doomed: bool = False
 
 
 class ThreadSuspender:
-    """The part of the injector for stalls, until the heal. Times are nanoseconds.
+    """The part of the injector that suspends threads, until fault injection ends. Times are nanoseconds.
 
-    `model` is None if stalls may go beyond the tolerance. Otherwise a server with a standing thread counts as paused.
+    A server with a suspended thread counts as paused in the fault model. `model` is None if stalls may exceed it.
     """
 
     _injector: "FaultInjector"
@@ -62,7 +62,7 @@ class ThreadSuspender:
     def __init__(self, plan: Plan, model: FaultModel | None, groups: Mapping[str, str], seed: int) -> None:
         self.has_seen_points = False
         self.done_at: int | None = None
-        """When the last of a limited number of stalls ends."""
+        """The end of the last stall, once `Stalls.most` has been reached."""
         self._rules, self._planned = plan.stalls, planned_sites(plan)
         self._model, self._groups, self._seed = model and model.among(groups), groups, seed
         self._draws = plan.stalls and StallDraws(plan.stalls, seed)
@@ -70,12 +70,12 @@ class ThreadSuspender:
         self._units = count(self._first_unit)
         self._drawn = 0
         self._due: dict[tuple[str, str], int] = {}
-        """When the rest of each site ends, by the clock of its server."""
+        """When each site's rest ends (see suspension_sampling.py), on its server's clock."""
         self._syncs: Counter[str] = Counter()
-        """The syncs of each server since it last discarded data."""
+        """The number of syncs by each server since it last removed, renamed or truncated a file."""
         self._standing: dict[int, _Standing] = {}
         self._explains = 0 < len(plan.stalls.only if plan.stalls else self._planned) <= search_tuning.EXPLAINED_SITES
-        """Whether stalls get their lines of source code, and the work of the other threads."""
+        """Whether to describe stalls with source lines and with the activity of the other threads."""
 
     def join(self, injector: "FaultInjector", levers: FaultPrimitives) -> None:
         self._injector, self._time, self._servers = injector, levers.time, levers.servers.seen
@@ -84,21 +84,21 @@ class ThreadSuspender:
         self._simulator.ask_at_stall_points(self.visit)
 
     def heal(self) -> None:
-        """No further thread stands."""
+        """Stop suspending threads."""
         self._draws, self._planned = None, set()
         self._due.clear()
 
     def visit(self, server: str, point: SuspensionPoint, clock: int) -> SuspensionDecision:
-        """A thread has come to a point, in a slice that began at this time of the server's `clock`."""
+        """Decide on a thread that has reached a point. `clock` is the server's time at the start of its time slice."""
         self.has_seen_points = True
         for each in self._overtaken_at(server):
             each.passed[point] = None
         if point.site in self._planned:
-            rests_until, is_wanted = clock + 1, self._may_stop(server, "pause")
+            rests_until, may_fire = clock + 1, self._may_stop(server, "pause")
         else:
-            is_wanted = self._draw(server, point, clock)
+            may_fire = self._draw(server, point, clock)
             rests_until = self._due.get((server, point.site), NEVER)
-        if not (is_wanted and self._injector.at_point(server, point)):
+        if not (may_fire and self._injector.at_point(server, point)):
             return SuspensionDecision(rests_until=rests_until)
         fault = self._injector.points.due[server][0].fault
         if fault.family != STALL:
@@ -107,7 +107,7 @@ class ThreadSuspender:
         return SuspensionDecision(fault.lasts, rests_until, fault.unit, self._explains)
 
     def see(self, server: str, point: Point) -> None:
-        """A thread has come to a point of any kind."""
+        """Track the syncs and checkpoints that occur during stalls. This is called for points of every kind."""
         call, _, file = point.operation.partition(" ")
         if call == "sync":
             self._syncs[server] += 1
@@ -119,13 +119,17 @@ class ThreadSuspender:
                 each.has_seen_checkpoint = True
 
     def began(self, fault: Fault) -> None:
-        """A fault has begun. Stalls elsewhere give way to a server that is stopped."""
+        """Handle the start of a fault.
+
+        Any other fault ends the stalls that are on killed servers or now exceed the model. A random stall may end in a
+        kill, so schedule that decision.
+        """
         if fault.family != STALL:
             for unit, each in list(self._standing.items()):
                 is_killed = not self._servers[each.server].up
                 if unit in self._injector.effects and (is_killed or not self._is_tolerated(each.server, "pause")):
                     self._injector.undo(unit)
-                elif is_killed:  # within the slice at whose end the stall would have begun
+                elif is_killed:  # It was killed in the time slice at whose end the stall would have begun.
                     del self._standing[unit]
                     self._injector.points.due.pop(each.server, None)
         elif self._rules and self._rules.endings and fault.unit >= self._first_unit:
@@ -133,56 +137,56 @@ class ThreadSuspender:
             self._time.call(wait, self._decide_on_kill, fault.unit, wait)
 
     def ended(self, unit: int) -> None:
-        """A fault is over. The effect of a stall gets the words for a story."""
-        standing, effect = self._standing.pop(unit, None), self._injector.effects[unit]
-        if standing is None:
+        """Handle the end of a fault. For a stall, resume the thread and describe the location in its effect."""
+        stall, effect = self._standing.pop(unit, None), self._injector.effects[unit]
+        if stall is None:
             return
-        self._simulator.end_stall(standing.server, unit)
-        if self._draws and standing.syncs > 1:  # The first may have been under way.
-            self._draws.learn_open(standing.point.site)
+        self._simulator.end_stall(stall.server, unit)
+        if self._draws and stall.syncs > 1:  # The first sync may have started before the stall.
+            self._draws.learn_open(stall.point.site)
         if effect.place is None or not self._explains:
             return
-        files = listed("the directory" if each == "." else f"`{each}`" for each in standing.synced)
-        deeds = ", and ".join(filter(None, (meanwhile(standing.point, standing.passed), files and f"synced {files}")))
-        others = "other threads" if " and " in deeds else "another thread"
-        words = standing.point.in_source() + (deeds and f"; meanwhile {others} {deeds}")
-        effect.place = replace(effect.place, words=words)
+        files = listed("the directory" if each == "." else f"`{each}`" for each in stall.synced)
+        activity = ", and ".join(filter(None, (meanwhile(stall.point, stall.passed), files and f"synced {files}")))
+        others = "other threads" if " and " in activity else "another thread"
+        description = stall.point.in_source() + (activity and f"; meanwhile {others} {activity}")
+        effect.place = replace(effect.place, words=description)
 
     def _draw(self, server: str, point: SuspensionPoint, clock: int) -> bool:
-        """Arm a fault for this visit, if a stall is drawn."""
+        """Randomly decide whether to stall at this visit. If so, arm a fault and return True."""
         due, now = self._due.get((server, point.site), 0), self._time.now
         if not (self._rules and self._draws) or clock < due:
             return False
         has_room = self._drawn != self._rules.most
         may_stand = has_room and not self._servers[server].tries and self._may_stop(server, "pause")
-        stands, rests = self._draws.draw(
+        duration, rest = self._draws.draw(
             server, point, now, may_stand=may_stand, standing=len(self._standing_at(server))
         )
-        self._due[server, point.site] = min(NEVER, clock + rests)
-        if not stands:
+        self._due[server, point.site] = min(NEVER, clock + rest)
+        if not duration:
             return False
-        # No thread has come here since the rest ended. Counting from halfway fits a shrunk run too.
+        # No thread has been here since the rest ended. Counting from halfway makes the trigger survive shrinking.
         at = Trigger(moment="point", node=server, type=point.site, after=max(0, now - (clock - due) // 2))
-        self._injector.arm(Fault(unit=next(self._units), family=STALL, on="trigger", at=at, lasts=stands))
+        self._injector.arm(Fault(unit=next(self._units), family=STALL, on="trigger", at=at, lasts=duration))
         self._drawn += 1
         if self._drawn == self._rules.most:
-            self.done_at = now + stands
+            self.done_at = now + duration
         return True
 
     def _decide_on_kill(self, unit: int, wait: int) -> None:
-        """A stall is about to end. A kill may show one of two harms; without these, any other kill would do.
+        """Decide whether to kill the server as a stall ends. That beats an ordinary kill in only two cases:
 
-        Other threads have synced what this one has half done: the kill must come before it does the rest.
-        A checkpoint has missed this thread's write, and dropped its log: the kill must come after the answer.
+        - Other threads have synced this thread's half-finished work. The kill must come before it finishes.
+        - A checkpoint has missed this thread's write, and dropped its log. The kill must come after the response.
         """
         assert self._rules is not None
-        standing = self._standing.get(unit)
-        if standing is None:
+        stall = self._standing.get(unit)
+        if stall is None:
             return
-        if not self._rules.after_checkpoints and standing.synced:
-            self._kill(standing, unit, wait)
-        elif standing.has_seen_checkpoint:
-            self._time.call(search_tuning.AFTER_END, self._kill, standing, unit, wait + search_tuning.AFTER_END)
+        if not self._rules.after_checkpoints and stall.synced:
+            self._kill(stall, unit, wait)
+        elif stall.has_seen_checkpoint:
+            self._time.call(search_tuning.AFTER_END, self._kill, stall, unit, wait + search_tuning.AFTER_END)
 
     def _kill(self, standing: _Standing, unit: int, wait: int) -> None:
         assert self._rules is not None
@@ -204,7 +208,7 @@ class ThreadSuspender:
         return [each for each in self._standing.values() if each.server == server]
 
     def _overtaken_at(self, server: str) -> list[_Standing]:
-        """The stalls for which a step of the server now is surely that of another thread."""
+        """Return the server's stalls that are certainly still active, so that any step now is another thread's."""
         return [each for each in self._standing_at(server) if self._time.now < each.until]
 
     def _may_stop(self, server: str, family: Family) -> bool:

@@ -1,10 +1,12 @@
-"""Draws the faults of an application's ordinary day. Each hits one request or one server, while the others go on.
+"""Generates everyday faults for applications. Each affects one request or one server while the rest keep running.
 
-    races    requests and answers are late, so that others overtake them
-    mishaps  they are also lost; a server is killed or deployed while it waits for an answer, or in its first start
+The seed selects a style:
 
-A later write repairs a stale cache or row, and so do the requests that test the recovery. So a run may end with
-stragglers: writes that wait until all other requests are over. The checks then follow at once.
+    races    Requests and responses are delayed, so that others overtake them.
+    mishaps  They are also lost, and servers are killed or redeployed mid-request, or killed during their first start.
+
+A later write repairs a stale cache or row, and so do the requests that test recovery. A run may therefore end with
+*stragglers*: writes that are held until all other requests have finished. The checks then follow immediately.
 """
 
 from collections.abc import Collection, Iterator
@@ -24,60 +26,60 @@ from .long_faults import CALM, long_faults
 from .parameters import Parameters
 
 STYLES: Final = ("other", "mishaps", "races", "mishaps", "races")
-"""Seeds take turns, because a search can afford only a few runs. `other` has long or dense faults."""
+"""Seeds rotate through the styles, because a search can afford few runs. `other` uses long or dense faults."""
 DELAYS, LOSSES, KILLS = 24, 8, 3
-"""The numbers of these faults in a run of the length `USUAL`."""
+"""The number of each of these faults in a run of length `USUAL`."""
 USUAL: Final = 30 * SECOND
 SHORT: Final = (700 * MILLISECOND, 2 * SECOND)
 LONG: Final = (2 * SECOND, 20 * SECOND)
-"""Another request overtakes one with a short delay. A long one outlasts a timeout or a lease."""
+"""Delay ranges. A short delay lets another request overtake, and a long one outlasts a timeout or a lease."""
 BRIEF: Final = 300 * MILLISECOND
 LONGER: Final = 2
-"""Without `--time`, a run of races is so many times longer. It restarts nothing, so its start is its largest cost."""
+"""Without `--time`, a `races` run is longer by this factor. It restarts nothing, so startup dominates its cost."""
 LONG_SHARE: Final = 1 / 3
 WINDOW: Final = 6 * SECOND
-"""A fault waits for so long for a request of its kind."""
+"""How long a fault waits for a matching request."""
 DOWN: Final = (100 * MILLISECOND, 2 * SECOND)
 NEXT_REPLICA: Final = 2 * SECOND
 FIRST_WRITES: Final = 8
-"""Kills in the first start come after some of so many writes."""
+"""A kill during the first start comes within this many writes."""
 STRAGGLERS: Final = (8 * SECOND, 2 * SECOND)
-"""They are caught at most so long before the end. The earlier one also waits longer after it, so it comes last."""
+"""How long before the end each straggler may start. The earlier one is also released later, so it arrives last."""
 
 
 def is_everyday(test: Parameters) -> bool:
-    """Whether the default faults of the test's seed are these. The others would come too late for a short suite."""
+    """Return whether the seed gets everyday faults. A suite always does, because other faults would come too late."""
     return bool(test.suite) or _style(test) != "other"
 
 
 def everyday_plan(test: Parameters, names: Collection[str]) -> Plan:
-    """The plan of a default run that may have these families."""
+    """Generate the plan of a run with default faults, using only the fault types in `names`."""
     has_mishaps = _style(test) != "races"
     if not has_mishaps and test.open_ended and not test.suite and test.expected == test.time:
         test = replace(test, time=LONGER * test.time, expected=LONGER * test.time)
-    day = _Day(test, names, first=0)
-    ends_with_checks = not test.suite and day.random.random() < test.sudden_ends / (2 if has_mishaps else 1)
+    builder = _Day(test, names, first=0)
+    ends_with_checks = not test.suite and builder.random.random() < test.sudden_ends / (2 if has_mishaps else 1)
     if ends_with_checks:
-        day.add_stragglers()
-    day.add_delays(with_long=has_mishaps)
-    day.add_pause()
+        builder.add_stragglers()
+    builder.add_delays(with_long=has_mishaps)
+    builder.add_pause()
     if has_mishaps:
-        day.add_losses()
-        day.add_kills()
-        day.add_deployment()
-        day.add_kills_in_first_start()
+        builder.add_losses()
+        builder.add_kills()
+        builder.add_deployment()
+        builder.add_kills_in_first_start()
     has_room = has_mishaps and test.open_ended and not (ends_with_checks or test.suite)
-    time = day.add_long_fault() if has_room else test.time
-    return Plan(tuple(day.faults), Outline(time, ends_with_checks=ends_with_checks))
+    time = builder.add_long_fault() if has_room else test.time
+    return Plan(tuple(builder.faults), Outline(time, ends_with_checks=ends_with_checks))
 
 
 def named_faults(test: Parameters, names: Collection[str], first: int) -> tuple[Fault, ...]:
-    """The faults of requests and the deployments that the user has asked for, numbered from `first`."""
-    day = _Day(test, names, first)
-    day.add_delays(with_long=True)
-    day.add_losses()
-    day.add_deployment()
-    return tuple(day.faults)
+    """Generate the request faults and rolling deploys among `names`, with ids from `first`."""
+    builder = _Day(test, names, first)
+    builder.add_delays(with_long=True)
+    builder.add_losses()
+    builder.add_deployment()
+    return tuple(builder.faults)
 
 
 def _style(test: Parameters) -> str:
@@ -85,7 +87,7 @@ def _style(test: Parameters) -> str:
 
 
 class _Day:
-    """Collects `faults`. Each method adds none if their family is not among the `names`."""
+    """Builds the list `faults`. Its methods skip fault types that are not in `names`."""
 
     def __init__(self, test: Parameters, names: Collection[str], first: int) -> None:
         self.faults: list[Fault] = []
@@ -94,7 +96,7 @@ class _Day:
         self._length = test.expected
 
     def add_stragglers(self) -> None:
-        """The other faults end before them, so that clients are free."""
+        """Add stragglers, and make the other faults start before them, so that clients are free."""
         end, self._length = self._length, max(self._length // 2, self._length - STRAGGLERS[0])
         if "requests.delay" not in self._names:
             return
@@ -110,13 +112,13 @@ class _Day:
             self._add("requests.delay", at, WINDOW + delay, type=self._kind, shape=shape, delay=delay)
 
     def add_losses(self) -> None:
-        """A lost answer does more harm than a lost request, because the caller may repeat what has happened."""
+        """Add losses. Prefer responses, because the caller may then retry a request that has taken effect."""
         for at in self._times("requests.loss", LOSSES):
             shape = self.random.choice(("requests", "replies", "replies"))
             self._add("requests.loss", at, WINDOW, type=self._kind, shape=shape)
 
     def add_pause(self) -> None:
-        """It also reaches services that share only files."""
+        """Add pauses. Unlike request faults, they also affect services that share only files."""
         for at in self._times("pause", 1):
             self._add("pause", at, self._draw(SHORT), on="one")
 
@@ -125,16 +127,16 @@ class _Day:
         for at in self._times("kill", KILLS):
             moment = self._at_answer(",".join(servers), at, "caught")
             self._add("kill", moment, self._draw(DOWN), on="one" if moment == at else "trigger")
-        for at in self._times("kill", 1):  # A database waits for nobody.
+        for at in self._times("kill", 1):  # A database awaits no responses, so it needs a timed kill.
             self._add("kill", at, self._draw(DOWN), on="one")
 
     def add_deployment(self) -> None:
-        """Teams deploy their own services. These need the others, so the later a group starts the more it weighs."""
+        """Add rolling deploys. Prefer groups that start late: they depend on the others, and are a team's own code."""
         groups = self._groups("deploy")
         if not groups:
             return
         for at in self._times("deploy", 1):
-            [[first, *others]] = self.random.choices(groups, [2**place for place in range(len(groups))])
+            [[first, *others]] = self.random.choices(groups, [2**index for index in range(len(groups))])
             early = at // (1 + len(others))  # so that the run has time for the other replicas
             moment = early if self._test.suite else self._at_answer(f"{first} > all", early, "stop")
             unit = self._add("deploy", moment, DOWN[0], on=first)
@@ -147,7 +149,7 @@ class _Day:
                 self._add("kill", Trigger(moment="first_start", n=writes), DOWN[0], on="trigger")
 
     def add_long_fault(self) -> int:
-        """It comes last, so that no restart revives a worker that it has stopped for good. Returns the new end."""
+        """Add a long fault and return the new end time. It comes last, so that no restart revives a stuck worker."""
         if (plan := long_faults(self._test)) is None:
             return self._test.time
         fault = max(plan.faults, key=lambda each: each.lasts)
@@ -157,13 +159,14 @@ class _Day:
 
     @property
     def _kind(self) -> str:
-        """A suite seldom repeats a request, so its faults take whichever comes next."""
+        """The `type` for request faults. A suite seldom repeats a request, so its faults match any type."""
         return "" if self._test.suite else ANY_CLASS
 
     def _at_answer(self, on: str, at: int, moment: TriggerEvent) -> int | Trigger:
-        """Delays an answer on these links, so that a fault can come in the middle of a server's work.
+        """Add a response delay on these links, and return a trigger that fires in the middle of the caller's work.
 
-        At the moment `caught`, the answer is on its way. At `stop` it has arrived, or none has come in time.
+        `caught` fires while the response is in flight. `stop` fires when it has arrived, or if none came in time.
+        Without request delays, return the time `at`.
         """
         if "requests.delay" not in self._names:
             return at
@@ -171,7 +174,7 @@ class _Day:
         return Trigger(moment=moment, follows=unit, after=at)
 
     def _groups(self, family: Family) -> list[list[str]]:
-        """The servers of each group that the family may hit, in the order of their start."""
+        """Return the servers of each group that tolerates this fault type, in startup order."""
         groups, model = self._test.groups, self._test.model.among(self._test.groups)
         allowed = [group for group in dict.fromkeys(groups.values()) if limit(family, model.tolerance(group))]
         return [[name for name in groups if groups[name] == group] for group in allowed]

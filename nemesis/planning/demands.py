@@ -1,6 +1,6 @@
-"""Draws the faults that demand more of a system than to survive a schedule of episodes.
+"""Generates *demands*: faults that test stronger guarantees than surviving the regular schedule.
 
-Each has a source of chance of its own, so the schedule of a seed is the same with and without them.
+Each has a separate random stream, so a seed's schedule is the same with and without them.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -15,27 +15,29 @@ from ..sampling import log_uniform
 from ..selection import limit, promises_answers
 
 SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
-"""The share of runs of the swarm in which each takes part."""
+"""The share of default (`swarm`) runs that include each demand."""
 
 RARE_KILLS = 8
-"""The number of kills in rare handlers in a run, at most."""
+"""The maximum number of kills in rare handlers per run."""
 FOLLOWERS = 1 / 2
 """The share of runs with such kills in which they spare the leaders."""
 DOWN = (5 * MILLISECOND, 300 * MILLISECOND)
 """How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
 RARE = (1, 2)
-"""A sequence of writes is rare until it came this often for each server."""
+"""A write sequence is rare until it has occurred n times per server. Each run picks n from this range."""
 COMMON = 1_000_000
 OLD_RATE = (0.2, 1.0)
 PATIENCE = 5000 * MILLISECOND
-"""Stands for the failover time of a system that has none."""
+"""The assumed failover time of a system that declares none."""
 
 
 @dataclass(frozen=True)
 class Draw:
-    """The servers and their fault model, the first free unit, and the expected length of the fault phase.
+    """The inputs for generating one demand.
 
-    `overtime` is the longest time that outages add to it."""
+    `first` is the first free fault id, `duration` the expected length of the fault phase, and `overtime` the most time
+    that outages add to it.
+    """
 
     model: FaultModel
     servers: int
@@ -56,25 +58,25 @@ def demands(
     swarm: bool,
     overtime: int = 0,
 ) -> tuple[Fault, ...]:
-    """The faults of these names, to be added to the schedule. The `swarm` draws which names take part."""
+    """Return the faults to add to the schedule for the demands in `names`. With `swarm`, use a random subset."""
     first = 1 + max((fault.unit for fault in schedule), default=-1)
     model = model.among(groups)
-    drawn: list[Fault] = []
-    for name, draw in _DRAW.items():
+    faults: list[Fault] = []
+    for name, generate in _DRAW.items():
         random = Random(f"{root} {name}")
         if name in names and (random.random() < SHARES[name] or not swarm):
-            drawn += draw(Draw(model, len(groups), first + len(drawn), duration, overtime, random))
-    return tuple(drawn)
+            faults += generate(Draw(model, len(groups), first + len(faults), duration, overtime, random))
+    return tuple(faults)
 
 
 def _between_writes(draw: Draw) -> list[Fault]:
-    """Kills in handlers that write several times: a few in any such handler, the others in rare ones.
+    """Generate kills in handlers that write several times: two in any such handler, and the rest in rare ones.
 
-    The first kill waits from the start, so that handlers are counted from then on. When the later ones begin to wait,
-    the common handlers are known. Some runs spare the leaders, since a new leader may repair the damage.
+    The first kill is armed from the start, which begins the counting of handlers. By the time the later kills are
+    armed, the common handlers are known. Some runs spare the leaders, because a new leader may repair the damage.
 
-    Clients hardly see the state of a follower, or of a disk. So after a kill in a rare handler all servers restart once
-    more after the heal, and clients ask again.
+    Clients rarely observe the state of a follower or a disk. After a kill in a rare handler, all servers therefore
+    restart once more when fault injection has ended, and clients send more requests.
     """
     random = draw.random
     down = log_uniform(random, *DOWN) * draw.model.tempo
@@ -100,20 +102,20 @@ def _between_writes(draw: Draw) -> list[Fault]:
 
 
 def _old_messages(draw: Draw) -> list[Fault]:
-    """One fault from the start, since only messages that arrived while it was active can be repeated."""
+    """Generate one fault that starts at time 0, because it can redeliver only messages seen while it is active."""
     rate = round(log_uniform(draw.random, *OLD_RATE), 4)
     return [Fault(unit=draw.first, family="old-messages", at=0, lasts=draw.duration + draw.overtime, rate=rate)]
 
 
 def _patient_clients(draw: Draw) -> list[Fault]:
-    """Without the promise of an answer, clients wait only for long enough to see an old leader return."""
+    """Disable client timeouts. If responses are not guaranteed, wait only long enough for an old leader to return."""
     timeout = 0 if promises_answers(draw.model) else 2 * (draw.model.failover or PATIENCE)
     lasts = 2 * draw.duration + draw.overtime
     return [Fault(unit=draw.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
 
 
 def _away(draw: Draw) -> list[Fault]:
-    """The leaders go away, then others. So each server is needed once."""
+    """Generate the availability check: stop the leaders, and then other servers, so that each is needed once."""
     model = draw.model
     if model.liveness is None:
         return []

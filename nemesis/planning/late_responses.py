@@ -1,12 +1,12 @@
-"""The pattern `late-answers`: a leader that was replaced receives answers from the time when it still led.
+"""The `late-answers` pattern: a deposed leader receives responses from the time when it still led.
 
     leader → others    ▓▓▓░░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░     ▓ held   ░ open
     follower → leader  ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░░░░░
     successor → leader ░░▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓▓░░░░░░
     the leader               |--- paused ---|
 
-The first hold lets the leader's requests pile up, so that many answers are under way when it is paused. Its later
-messages are held too, because any answer to them would tell it that it was replaced.
+The first hold queues up the leader's requests, so that many responses are in flight when it is paused. Its later
+messages are held too, because any response to them would reveal that it was deposed.
 """
 
 from dataclasses import dataclass
@@ -22,11 +22,11 @@ from .patterns import PatternContext
 STEP: Final = (30 * MILLISECOND, 80 * MILLISECOND)
 """The time between two steps of an episode. It is below an election timeout, and above a round trip."""
 TIMEOUT: Final = (60 * MILLISECOND, 120 * MILLISECOND)
-"""After this time clients give up while the leader is paused. Otherwise they would all wait in old operations."""
+"""The client timeout while the leader is paused. Otherwise all clients would stay blocked in old operations."""
 PAUSE: Final = (1500 * MILLISECOND, 3000 * MILLISECOND)
-"""The length of the pause if no other server is seen to lead."""
+"""The length of the pause if no new leader is observed."""
 PACE: Final = (5_000, 50_000)
-"""Bytes a second. The leader must handle one old answer before the next arrives."""
+"""The release rate in bytes per second. The leader must handle each old response before the next arrives."""
 GAP: Final = 300 * MILLISECOND
 """The quiet time before each episode."""
 
@@ -40,7 +40,7 @@ class _Timing:
 
 
 def late_answers(stage: PatternContext) -> list[Fault]:
-    """Episodes until the end of the stage. Each begins when the one before it is over."""
+    """Repeat the pattern until `stage.end`. Each episode starts after the previous one has ended."""
     timing = _Timing(*(int(log_uniform(stage.random, *bounds)) for bounds in (STEP, TIMEOUT, PAUSE, PACE)))
     faults: list[Fault] = []
     for earliest in range(GAP, max(stage.end, GAP + 1), 2 * GAP):
@@ -50,9 +50,9 @@ def late_answers(stage: PatternContext) -> list[Fault]:
     return faults
 
 
-def _episode(stage: PatternContext, timing: _Timing, first: int, at: int | Trigger, earliest: int) -> list[Fault]:
-    """The faults of one episode. The last of them ends last."""
-    step, followers = timing.step, len(stage.groups) - 1
+def _episode(context: PatternContext, timing: _Timing, first: int, at: int | Trigger, earliest: int) -> list[Fault]:
+    """Generate the faults of one episode. The last fault in the list ends last."""
+    step, followers = timing.step, len(context.groups) - 1
     longest = timing.pause + (followers + 4) * step
     leader, others, pause = f"unit:{first}", f"others:{first}", first + 1
     faults: list[Fault] = []
@@ -64,13 +64,13 @@ def _episode(stage: PatternContext, timing: _Timing, first: int, at: int | Trigg
         return Trigger(moment=moment, follows=unit, wait=wait, after=earliest)
 
     def scaled(time: float) -> int:  # the schedule applies the tempo only to the start and the length of a fault
-        return int(time * stage.model.tempo)
+        return int(time * context.model.tempo)
 
     def resumed(steps: float) -> Trigger:
         return Trigger(moment="stop", follows=pause, wait=scaled(steps * step))
 
-    answers = pause + 2
-    add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=answers))
+    response_hold = pause + 2
+    add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=response_hold))
     replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
     add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
     add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))

@@ -29,11 +29,11 @@ LASTS, GAP = (0.4, 1.0), (0.1, 0.3)
 INTERVAL: Final = (10 * MILLISECOND, 40 * MILLISECOND)
 """The time between two rounds of redelivery."""
 WITH_CRASH: Final = 1 / 2
-"""The share of runs with administrative operations in which a server first stops for good."""
+"""The share of runs with administrative operations in which a server first fails permanently."""
 
 
 def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
-    """The schedule, or nothing if the test or its seed gets the usual one."""
+    """Return this schedule, or () if the test or its seed gets the regular one."""
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests)
     is_short = outline.outages is None and test.expected < SECTION
     if not (is_default and is_short and test.tells_roles and test.servers >= 3 and _can_redeliver(test)):
@@ -49,7 +49,7 @@ def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
 
 
 def redelivery(test: Parameters, unit: int) -> tuple[Fault, ...]:
-    """The fault that delivers old messages across partitions for the whole run, if the test can have it."""
+    """Return a fault that delivers old messages across partitions for the whole run, or () if it is unsupported."""
     if not _can_redeliver(test):
         return ()
     interval = int(log_uniform(stream(test.seed, "nemesis", "redelivery"), *INTERVAL) * test.model.tempo)

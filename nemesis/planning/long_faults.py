@@ -1,7 +1,7 @@
-"""Draws the plans of an application that have a few long faults on one group, with calm between them.
+"""Generates application plans with a few long faults on one group, separated by fault-free periods.
 
-A dense schedule restarts every server within seconds, and so it hides a worker that has stopped for good. Its faults
-also end before a library gives up reconnecting, or before a lease runs out.
+A dense schedule restarts every server within seconds, which hides a permanently stuck worker. Its faults also end
+before a library gives up reconnecting, or before a lease expires.
 """
 
 from collections.abc import Collection
@@ -19,21 +19,21 @@ from ..selection import SWARM, limit, parse
 from .parameters import Parameters
 
 SHARE, FORMER_SHARE = 3 / 4, 1 / 2
-"""The share of an application's simulated default runs that have such a plan, among those without everyday faults."""
+"""The share of default runs without everyday faults that get such a plan. Planner 4 uses `FORMER_SHARE`."""
 COUNTS: Final = {1: 3, 2: 3, 3: 2, 4: 1}
 FAMILIES: Final[dict[Family, int]] = {"kill": 2, "pause": 1, "partition": 1}
-"""The numbers of faults and their families, by weight."""
+"""Weights for the number of faults and for their types."""
 FIRST_GROUP: Final = 2
-"""The weight of the group that starts first, against 1 for the others. The others depend on it."""
+"""The weight of the group that starts first, relative to the other groups, which depend on it."""
 LASTS: Final = (2 * SECOND, 60 * SECOND)
 CALM: Final = (3 * SECOND, 8 * SECOND)
-"""The bounds of the length of a fault, and of the time before and after it."""
+"""The ranges for a fault's duration, and for the fault-free time before and after it."""
 LONGEST: Final = 90 * SECOND
-"""The longest fault phase, if the user has given no time."""
+"""The maximum length of the fault phase without `--time`."""
 
 
 def long_faults(test: Parameters) -> Plan | None:
-    """The plan of a test whose seed draws this style; None for any other test."""
+    """Return a plan of long faults, or None if the test or its seed gets a different style."""
     model = test.model
     is_default = test.faults == SWARM and not (test.schedule or test.has_requests or test.has_upgrade)
     if test.version < 4 or not (model.application and model.traced and is_default):
@@ -41,7 +41,7 @@ def long_faults(test: Parameters) -> Plan | None:
     random = stream(test.seed, "nemesis", "long faults")
     names = parse(test.faults, model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
     allowed = {group: _families(test, group, names) for group in dict.fromkeys(test.groups.values())}
-    victims = {group: 1 if place else FIRST_GROUP for place, group in enumerate(allowed) if allowed[group]}
+    victims = {group: 1 if index else FIRST_GROUP for index, group in enumerate(allowed) if allowed[group]}
     if random.random() >= (SHARE if test.version >= 5 else FORMER_SHARE) or not victims:
         return None
     victim, end = weighted(victims, random), LONGEST if test.open_ended else test.time
@@ -60,7 +60,7 @@ def long_faults(test: Parameters) -> Plan | None:
 
 
 def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Family, int]:
-    """The families that may hit the group, by weight. A partition needs another group that may be cut off from it."""
+    """Return the weighted fault types that the group tolerates. A partition needs a second group that may be cut."""
     model = test.model.among(test.groups)
     cuttable = {each for each in test.groups.values() if model.tolerance(each).cut}
 
@@ -71,7 +71,7 @@ def _families(test: Parameters, group: str, names: Collection[str]) -> dict[Fami
 
 
 def _targets(test: Parameters, group: str, family: Family, random: Random) -> str:
-    """One server of the group, or as many as its tolerance allows."""
+    """Select one server of the group, or as many as the fault model allows."""
     servers = [name for name in test.names if test.groups[name] == group]
     most = len(servers) if family == "partition" else limit(family, test.model.among(test.groups).tolerance(group))
     return ",".join(sorted(random.sample(servers, random.choice((1, min(most, len(servers)))))))

@@ -1,8 +1,7 @@
-"""Draws outages: faults that take a server away until another one has taken over.
+"""Generates *outages*: faults that keep a server unavailable until another one has taken over.
 
-The faults of a schedule last three seconds at most, which a system with slower timers does not even notice. An outage
-comes before them, and the run waits for it (bench/runner/controllers/outage.py). Other faults are put into it in
-combinations.py.
+Regular faults last up to about three seconds, which a system with slower timers does not even notice. An outage comes
+before them, and postpones them (bench/runner/controllers/outage.py). combinations.py adds other faults inside it.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -22,34 +21,34 @@ from ..selection import allowed
 from .schedule import SECTION
 
 LONGEST: Final = 80 * SECOND
-"""The bound where the failover time is not stated: a timer of one minute, and time to see what follows from it."""
+"""An outage's time limit if no failover time is declared: a one-minute timer, plus time to observe its effects."""
 SHORTEST: Final = 3 * SECOND
-"""Shorter lengths are those of the schedule."""
+"""The minimum time limit. The regular schedule covers shorter faults."""
 MARGIN: Final = 3
-"""The bound where the failover time is stated, as a multiple of it."""
+"""An outage's time limit as a multiple of the declared failover time."""
 QUICK: Final = SECOND
-"""Many faults of a schedule outlast a failover of this length, so that no outage is needed."""
+"""Many regular faults outlast a failover of this length, so no outage is needed."""
 LINGER: Final = (400 * MILLISECOND, 800 * MILLISECOND)
-"""The least time for which an outage goes on after the failover."""
+"""The range for the minimum time that an outage continues after the failover."""
 MOST_TEMPO: Final = 6
 
 SHARE: Final = 1 / 3
-"""The share of runs with an outage, where it may last to its bound because servers tell no roles."""
+"""The share of runs with an outage if servers report no roles. Such an outage may last until its time limit."""
 SHARE_WITH_ROLES: Final = 1 / 2
-"""The same for nodes and services that tell their roles. Runs of databases are few, so each of them has outages."""
+"""The share for nodes and services that report roles. Database runs are few, so with roles they all have outages."""
 FULL: Final = 2 / 3
-"""The share of outages of unknown length that have the longest one. It covers all shorter timers too."""
+"""Without roles or a failover time, the share of outages with the full time limit, which covers shorter timers too."""
 WATCHED: Final = 1 / 2
-"""The share of outages without roles that end when clients are served again. This sign can mislead."""
+"""The share of outages without roles that end when clients are served again. That signal can be misleading."""
 FAMILY_WEIGHTS: Final[Mapping[Family, int]] = {"partition": 4, "kill": 1, "pause": 1}
-"""A server that is cut off goes on serving, which finds most."""
+"""Partitions find the most bugs, because an isolated server keeps serving."""
 SHAPE_WEIGHTS: Final = {"isolate": 3, "sides": 1}
 
 OF_LEADERS: Final = 2 / 5
-"""The share of a slow system's further outages that take the leader away."""
+"""The share of a slow system's later outages that target the leader and wait for a failover."""
 SLOW_LINGER: Final = (1 / 10, 1 / 2)
 TIMED: Final = (2 / 3, 1)
-"""As parts of its time scale: the time after a failover, and the length of an outage that does not wait for one."""
+"""As fractions of `Target.scale`: the time after a failover, and the length of a timed outage, which awaits none."""
 PARTIAL: Final = {
     ("follower", "isolate"): 4,
     ("leader", "link"): 4,
@@ -59,14 +58,15 @@ PARTIAL: Final = {
     ("one", "link"): 1,
     ("all", "thirds"): 1,
 }
-"""The targets and shapes of such partitions, by weight. `previous` is the server that was away last."""
+"""Weights for the target and shape of a timed partition. `previous` is the previous outage's target."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """The system that outages are drawn for. `roles` says whether its servers tell who leads.
+    """The system for which outages are generated.
 
-    `scale` is the time within which its timers run out, as far as that is known (nanoseconds).
+    `roles` is whether its servers report their roles. `scale` is its *time scale*: the time within which its timers
+    expire, as far as that is known (nanoseconds).
     """
 
     model: FaultModel
@@ -76,16 +76,16 @@ class Target:
 
 
 def bound(model: FaultModel) -> int:
-    """The longest time that a fault waits for a failover (nanoseconds)."""
+    """Return the maximum time that an outage waits for a failover, in nanoseconds."""
     return LONGEST if model.failover is None else max(SHORTEST, MARGIN * model.failover)
 
 
 def outages(
     names: Collection[str], target: Target, *, swarm: bool, first: int, duration: int, random: Random
 ) -> tuple[Fault, ...]:
-    """The outages of a run with these families and patterns, numbered from `first`.
+    """Generate the outages of a run with these fault types and patterns, with ids from `first`.
 
-    `duration` is the expected length of the fault phase without them, in nanoseconds.
+    `duration` is the expected length of the fault phase without outages, in nanoseconds.
     """
     model = target.model
     families = _families(names, target)
@@ -112,28 +112,28 @@ def outages(
 
 
 def slow_outages(names: Collection[str], target: Target, count: int, first: int, random: Random) -> tuple[Fault, ...]:
-    """So many outages for a system with slow timers, numbered from `first`.
+    """Generate `count` outages for a system with slow timers, with ids from `first`.
 
-    The first takes the leader away, if servers replace each other. Others may hit a follower, or cut only some links.
+    If the system has failover, the first targets the leader. Later ones may target a follower, or cut only some links.
     """
     families, model = _families(names, target), target.model
-    drawn = []
+    faults = []
     for unit in range(first, first + count if families else first):
         outage = _outage(unit, weighted(families, random), MILLISECOND, target, random)
         linger = max(outage.linger, int(target.scale * log_uniform(random, *SLOW_LINGER)))
         if model.failover and (unit == first or random.random() < OF_LEADERS):
-            drawn.append(replace(outage, linger=linger if outage.linger else 0))
+            faults.append(replace(outage, linger=linger if outage.linger else 0))
             continue
-        # No failover need come, so this outage lasts only until all timers have run out.
+        # There may be no failover, so this outage lasts only until the timers have expired.
         timed = replace(outage, lasts=int(target.scale * random.uniform(*TIMED)), linger=linger, timeout=0)
         on, shape = weighted(PARTIAL, random) if outage.family == "partition" else ("follower", "")
-        on = on if on != "previous" else f"unit:{unit - 1}" if drawn else "one"
-        drawn.append(replace(timed, on=on, shape=shape, linger=0 if on == "follower" else linger))
-    return tuple(drawn)
+        on = on if on != "previous" else f"unit:{unit - 1}" if faults else "one"
+        faults.append(replace(timed, on=on, shape=shape, linger=0 if on == "follower" else linger))
+    return tuple(faults)
 
 
 def _families(names: Collection[str], target: Target) -> dict[Family, int]:
-    """The families of the run's outages, by weight."""
+    """Return the weighted fault types that the run's outages may use."""
     named = allowed(target.model) if "leaders" in names else names
     return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in named and len(target.servers) > 1}
 

@@ -1,4 +1,4 @@
-"""The parameters from which a plan is drawn: the facts of a test and of its system that the planner needs."""
+"""The planner's input: the properties of a test and its system from which a plan is generated."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from ..fault import Fault
 
 @dataclass(frozen=True, kw_only=True)
 class Parameters:
-    """Equal parameters give equal plans. Fields without a description are those of `Test`. Times are nanoseconds."""
+    """Equal parameters give equal plans. See `Test` for the undocumented fields. Times are nanoseconds."""
 
     seed: int
     version: int
@@ -40,12 +40,12 @@ class Parameters:
     is_service: bool
     """Whether the servers are asyncio services."""
     tells_roles: bool
-    """Whether the servers tell which of them leads."""
+    """Whether the servers report their roles."""
     is_inspected: bool
     """Whether the nodes are objects in the simulator, so that a fault can wait for any of their steps."""
     can_reset: bool = False
     """Whether the servers are external programs whose network can reset connections."""
     suite: int | None = None
-    """If one long operation is the whole test, its length without faults, or 0 if it fails even then."""
+    """If the test is one long operation, such as a test suite: its fault-free duration, or 0 if it fails even then."""
     sudden_ends: float = 0
     """The share of an application's runs that may go from the faults straight to the checks."""

@@ -1,6 +1,6 @@
-"""Draws the plan of a run from its seed: first the outline, then the schedule, the demands and the outages.
+"""Generates a run's plan from its seed: first the outline, then the regular schedule, the demands and the outages.
 
-Released seeds must go on giving their plans, so the versions of the planner differ here and in the modules that draw.
+A seed must keep producing the plan that it did in each release, so this package checks the planner version.
 """
 
 from collections.abc import Collection, Sequence
@@ -30,7 +30,7 @@ from .schedule import plan as schedule
 
 
 def draw_plan(test: Parameters) -> Plan:
-    """The plan of a test. Raises UsageError if its faults do not exist, or are beyond the fault model."""
+    """Generate a test's plan. Raise UsageError if its faults are unknown or beyond the fault model."""
     is_application = test.model.application and test.model.traced
     if is_application and test.version >= 5 and not test.schedule:
         return _of_application(test)
@@ -38,20 +38,20 @@ def draw_plan(test: Parameters) -> Plan:
 
 
 def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:
-    """The plan of a test with these faults in place of the drawn ones. Releases up to 0.5 stored only the faults."""
+    """Return the test's plan with these faults instead of generated ones. Releases up to 0.5 stored only faults."""
     outline = outline_of(test)
     return Plan(faults, outline, _drawn(test, outline).traffic if outline.scenarios else ())
 
 
 def _of_application(test: Parameters) -> Plan:
-    """A suite that fails by itself gets no faults, because they would excuse its failure."""
+    """Generate an application's plan. A suite that fails without faults gets none, since they would mask that."""
     model = test.model.among(test.groups)
     if test.suite == 0:
         return Plan((), Outline(test.time))
     if test.faults == SWARM:
         if is_everyday(test) and not (test.has_requests or test.has_upgrade):
             return everyday_plan(test, allowed(model))
-        # Without a leader, `late-answers` would only stop all work, and cut the clients short.
+        # Without a leader, `late-answers` would only block all work and make clients time out.
         return _usual(replace(test, model=replace(test.model, holds=test.tells_roles)))
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     others = [each for each in test.faults.split(",") if each.strip() not in ("requests", *OF_APPLICATIONS)]
@@ -74,7 +74,7 @@ def _usual(test: Parameters) -> Plan:
 
 
 def stalls_for(timeout: int) -> Stalls:
-    """The usual stalls for clients with this timeout (nanoseconds)."""
+    """Return the default thread suspension settings for this client timeout (nanoseconds)."""
     longest = min(LONGEST_STALL, int(timeout * OF_TIMEOUT))
     return Stalls(min(SHORTEST_STALL, longest), longest)
 
@@ -91,12 +91,14 @@ def _drawn(test: Parameters, outline: Outline) -> Plan:
             faults += redelivery(test, _next_unit(faults))
         return Plan(faults, outline, stalls=stalls_for(test.timeout) if "stall" in names else None)
     random = stream(test.seed, "nemesis", "outages")
-    further, traffic = scenarios((*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random)
-    return Plan(faults + further, outline, traffic)
+    scenario_faults, traffic = scenarios(
+        (*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random
+    )
+    return Plan(faults + scenario_faults, outline, traffic)
 
 
 def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
-    """The faults that have a time or a trigger of their own, and the demands after them."""
+    """Generate the regular schedule, followed by the demands (demands.py)."""
     model = replace(test.model, tempo=test.model.tempo * outline.stretch)
     duration = test.expected if outline.stretch == 1 else int(test.expected * outline.stretch)
     faults = schedule(
@@ -111,7 +113,7 @@ def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
         version=test.version,
     )
     names = _demanded(test)
-    if outline.scenarios:  # They place such kills themselves.
+    if outline.scenarios:  # Scenarios schedule these kills themselves.
         names = [name for name in names if name != "between-writes"]
     return faults + demands(
         names,
@@ -126,22 +128,22 @@ def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
 
 
 def _last_partition(test: Parameters, faults: Sequence[Fault]) -> tuple[Fault, ...]:
-    """A partition that leaves a majority, and outlasts a failover, at a time when all other faults are over.
+    """Generate a final partition after the other faults. It preserves a majority, and lasts one failover time.
 
-    Only a run comes to it whose clients were seldom served, because the others have used up their operations.
+    Only runs whose clients were seldom served reach it. Other runs have used up their operations by then.
     """
     families = {fault.family for fault in faults}
     if test.version < 5 or not test.model.last_partition or "partition" not in families:
         return ()
     failover = test.model.failover or QUICK
     at = max(int(OVERTIME * test.expected), *(fault.begins for fault in faults if not fault.after_heal)) + failover // 2
-    # Where servers are gone for good, the others may have no majority without the leader. It loses clients instead.
+    # After a permanent failure, a majority may need the leader, so cut it off from clients instead.
     shape = "clients" if "crash" in families else "isolate"
     return (Fault(unit=_next_unit(faults), family="partition", on="primaries", shape=shape, at=at, lasts=failover),)
 
 
 def _demanded(test: Parameters) -> Collection[str]:
-    """The families and patterns that may be added to the test's schedule, in its world."""
+    """Return the demands that apply to this test in its mode."""
     if is_swarm(test.faults) and test.version == 1:
         return ()
     names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
@@ -149,18 +151,19 @@ def _demanded(test: Parameters) -> Collection[str]:
 
 
 def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: Target, first: int) -> tuple[Fault, ...]:
-    """The faults that wait for a failover, and those that combine with them, numbered from `first`."""
+    """Generate the outages and the faults that combine with them, with ids from `first`."""
     if test.version == 1:
         return ()
     random = stream(test.seed, "nemesis", "outages")
     if outline.outages is None:
-        drawn = outages(names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected, random=random)
+        faults = outages(names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected, random=random)
     else:
-        drawn = slow_outages(names, target, outline.outages, first, random)
-    # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.
-    if not drawn or test.version == 2 or not test.open_ended or target.model.interval:
-        return drawn
-    return combined(drawn, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations"))
+        faults = slow_outages(names, target, outline.outages, first, random)
+    # Extra faults delay the failover, which may not fit into an explicit --time. With an `interval`, faults occur one
+    # at a time.
+    if not faults or test.version == 2 or not test.open_ended or target.model.interval:
+        return faults
+    return combined(faults, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations"))
 
 
 def _next_unit(faults: Sequence[Fault]) -> int:

@@ -1,18 +1,17 @@
-"""Draws scenarios: outages with the further faults that expose a known kind of mistake.
+"""Generates *scenarios*: outages with additional faults that expose a known class of bug.
 
-Two faults that are drawn independently seldom meet in the way that a bug needs. A scenario places them on purpose:
+Two independent random faults seldom line up in the way that a bug needs. A scenario aligns them deliberately:
 
-    takeover      the leader is away until another one leads; meanwhile the others restart, or clocks run apart
-    laggard       a follower is away until its timers have run out, and restarts there
-    interruption  the leader is away, and a server is killed in one of the first syncs with which it reacts
-    no quorum     no majority can talk, so that all servers give up on each other
-    storm         many operations and quick restarts, while a link is cut or a follower is away
+    takeover      the leader is unavailable until it is replaced; meanwhile the others restart, or clocks diverge
+    laggard       a follower is unavailable until its timers expire, and restarts during that time
+    interruption  the leader is unavailable, and a server is killed in one of the first syncs that follow
+    no quorum     no majority is connected, so all servers give up on each other
+    storm         many operations and quick restarts, while a link is cut or a follower is unavailable
     flood         only writes, until a server does something rare, such as a compaction; then servers restart
-    loss          a follower stops for good, and the leader is away
+    loss          a follower fails permanently while the leader is unavailable
 
-The server that returns has old data. So many scenarios have a sequel, in which the others need that server at once.
-Scenarios know only roles and the time scale. bench/runner/controllers/scenario.py carries them out, one after the
-other.
+A returning server has stale data, so several scenarios have a *sequel* in which the others need it immediately.
+Scenarios rely only on roles and the time scale. bench/runner/controllers/scenario.py executes them in sequence.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -33,7 +32,7 @@ from .outages import Target
 from .schedule import clock_step
 
 Way = tuple[Family, str]
-"""How an outage takes a server away: a family, and the shape of a partition."""
+"""How an outage makes a server unavailable: a fault type, and for a partition its shape."""
 
 OF_LEADERS: Final[Mapping[Way, int]] = {
     ("partition", "isolate"): 8,
@@ -46,45 +45,46 @@ OF_FOLLOWERS: Final[Mapping[Way, int]] = {("partition", "isolate"): 4, ("kill", 
 NOTICED_AT_ONCE: Final[Mapping[Way, int]] = {("kill", ""): 4, ("partition", "isolate"): 1, ("pause", ""): 1}
 ISOLATED: Final[Mapping[Way, int]] = {("partition", "isolate"): 1}
 IN_STORMS: Final[Mapping[Way, int]] = {("partition", "link"): 4, ("partition", "isolate"): 1, ("kill", ""): 1}
-"""The ways by weight. A server that is cut off goes on serving, which finds most."""
+"""Weights for each type of outage. Partitions find the most bugs, because an isolated server keeps serving."""
 
 FAILOVER: Final = (3 / 2, 3 / 2)
 TIMERS: Final = (1 / 2, 1)
-"""How long an outage waits for a failover at most, and how long another one lasts. These and the following times are
-bounds, as parts of the time scale."""
+"""The time limit of an outage that waits for a failover, and the length of any other outage. These and the next four
+ranges are fractions of the system's time scale.
+"""
 LINGER: Final = (1 / 200, 1 / 5)
 AT_ONCE: Final = (1 / 2000, 1 / 100)
 STAGGER: Final = (1 / 10, 1 / 2)
 RESTART: Final = (1 / 2000, 1 / 100)
 LATE: Final = (0.7, 0.9)
-"""When a server restarts whose timers have run out, as parts of the outage."""
+"""When to restart a server whose timers have expired, as a fraction of the outage."""
 
 DENSE: Final = SECOND
 """The longest outage in which clients send requests at full pace."""
 STORM: Final = (DENSE / 2, DENSE)
 AFTER_HANDLER: Final = (10 * MILLISECOND, 80 * MILLISECOND)
-"""Time to answer the write that a rare handler belongs to, but not to overwrite it."""
+"""Enough time to acknowledge the write that caused a rare handler to run, but not to overwrite it."""
 
 KILLS_IN_STORM: Final = 4
 IN_REACTION, IN_STORM = (2, 6), (2, 5)
-"""The bounds of the number of events for which a kill waits, in an interruption and in a storm."""
+"""The range for the number of events that a kill waits for, in an interruption and in a storm."""
 FLOOD, LOSS, LAST_RESTART = 2 / 5, 1 / 3, 1 / 3
-"""The shares of runs that begin with a flood, that end with a loss, and that restart all servers after the heal."""
+"""The shares of runs that start with a flood, end with a loss, and restart all servers after fault injection."""
 
 
 def scenarios(
     names: Collection[str], target: Target, count: int, first: int, random: Random
 ) -> tuple[tuple[Fault, ...], tuple[tuple[int, Traffic], ...]]:
-    """The faults of `count` scenarios, numbered from `first`, and the traffic during each of their outages.
+    """Generate `count` scenarios. Return their faults, with ids from `first`, and each outage's client traffic.
 
-    The faults are of the families in `names`, and `partition` must be one of these.
+    `names` lists the allowed fault types, and must include `partition`.
     """
     plan = _Plan(names, target, first, random)
     first_ones: list[_Scenario] = []
     if count > 2 and "between-writes" in names and plan.chance(FLOOD):
         first_ones.append(_flood)  # All servers still have the same log, and would compact it at the same write.
     if target.model.failover:
-        first_ones.append(_takeover)  # Each run is to have a failover.
+        first_ones.append(_takeover)  # Every run should have a failover.
     chosen = list(islice(chain(first_ones, _dealt(plan)), count))
     if count > 2 and "crash" in names and plan.chance(LOSS):
         chosen[-1] = _loss
@@ -96,7 +96,7 @@ def scenarios(
 
 
 class _Plan:
-    """The faults that were drawn so far, and the means to draw more."""
+    """Collects the scenarios' faults, and provides helpers to generate them."""
 
     def __init__(self, names: Collection[str], target: Target, first: int, random: Random) -> None:
         self.faults: list[Fault] = []
@@ -110,11 +110,11 @@ class _Plan:
         return self.random.random() < share
 
     def time(self, parts: tuple[float, float]) -> int:
-        """A time between these parts of the system's time scale (nanoseconds)."""
+        """Sample a duration in nanoseconds between these fractions of the system's time scale."""
         return max(MILLISECOND, int(self.target.scale * log_uniform(self.random, *parts)))
 
     def length(self, parts: tuple[float, float]) -> int:
-        """The same for an outage that is not dense."""
+        """Like `time`, but always longer than `DENSE`."""
         return max(DENSE + MILLISECOND, self.time(parts))
 
     def late_in(self, outage: Fault) -> Trigger:
@@ -137,11 +137,12 @@ class _Plan:
         traffic: Traffic = "write",
         **fields: Any,
     ) -> Fault:
-        """An outage in one of these ways. It begins when clients are served, or else at the end of `after`."""
+        """Add an outage of a type sampled from `ways`. It starts when `after` ends, or else once clients are served."""
         allowed = {way: weight for way, weight in ways.items() if way[0] in self.names}
         family, shape = weighted(allowed, self.random)
         at = MILLISECOND if after is None else _at("return", after)
-        self.traffic[self.next_unit] = traffic if after is None else "rest"  # A write would replace the last outage's.
+        # A new write would overwrite the one from the previous outage.
+        self.traffic[self.next_unit] = traffic if after is None else "rest"
         return self.add(family=family, shape=shape, on=on, at=at, lasts=lasts, outage=True, **fields)
 
     def kill(self, on: str, at: Trigger, family: Family = "kill") -> Fault:
@@ -158,7 +159,7 @@ class _Plan:
 
     @property
     def worst_kill(self) -> Family:
-        """The kill that does most damage to a write that is on its way to the disk."""
+        """The allowed type of kill that does the most damage to a pending write."""
         families: tuple[Family, ...] = ("disk.torn", "disk.reorder")
         return next((family for family in families if family in self.names), "kill")
 
@@ -167,7 +168,7 @@ _Scenario = Callable[[_Plan], None]
 
 
 def _dealt(plan: _Plan) -> Iterator[_Scenario]:
-    """The scenarios that the system allows, dealt like cards, so that a short run seldom has one kind twice."""
+    """Yield the supported scenarios from a repeatedly shuffled deck, so that a short run has few duplicates."""
     deck: list[_Scenario] = [_laggard, _laggard, _no_quorum]
     if plan.most_down:
         deck += [_storm, _storm, _storm]
@@ -179,21 +180,21 @@ def _dealt(plan: _Plan) -> Iterator[_Scenario]:
 
 
 def _takeover(plan: _Plan, after: Fault | None = None) -> None:
-    """The leader is away until another one leads. Followers that restart or have fast clocks may elect it too early."""
-    goes_on = after is None and plan.chance(1 / 3)
-    linger = MILLISECOND if goes_on else plan.time(LINGER)  # The followers may not even know of the first commit.
+    """Remove the leader until it is replaced. Restarted followers or fast clocks may elect a successor too early."""
+    repeats = after is None and plan.chance(1 / 3)
+    linger = MILLISECOND if repeats else plan.time(LINGER)  # The followers may not even know of the first commit.
     outage = plan.outage(OF_LEADERS, "leader", plan.length(FAILOVER), after, linger=linger)
     if plan.chance(1 / 2) and plan.may_kill_during(outage):
         _restart(plan, f"others:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE)))
     _clocks_apart(plan, outage)
-    if goes_on:
+    if repeats:
         _takeover(plan, outage)
     elif after is None:
         _sequel(plan, outage)
 
 
 def _partial_takeover(plan: _Plan) -> None:
-    """The leader loses only some links, so it may go on beside its successor. Those that still hear it restart."""
+    """Cut only some of the leader's links, so that it may coexist with a successor. The others may restart."""
     outage = plan.outage(IN_PART, "leader", plan.length(TIMERS), linger=plan.time(LINGER))
     if plan.chance(1 / 2) and plan.may_kill_during(outage):
         _restart(plan, f"others:{outage.unit}", plan.late_in(outage))
@@ -213,7 +214,7 @@ def _laggard(plan: _Plan) -> None:
 
 
 def _interruption(plan: _Plan) -> None:
-    """A repair or an election is cut short, and its reason vanishes in the same moment. Somebody has to finish it."""
+    """Interrupt a repair or election just as the outage that caused it ends. Some server must still complete it."""
     ways = NOTICED_AT_ONCE if plan.most_down > 1 else ISOLATED
     until = Trigger(moment="start", follows=plan.next_unit + 1)
     outage = plan.outage(ways, "leader", plan.length(TIMERS), traffic="rest", until=until)  # A write would cause syncs.
@@ -256,13 +257,13 @@ def _flood(plan: _Plan) -> None:
 
 
 def _loss(plan: _Plan) -> None:
-    """A follower stops for good. The others must overcome an outage without it."""
+    """Fail a follower permanently. The other servers must recover from an outage without it."""
     outage = plan.outage(OF_LEADERS, "leader", plan.length(TIMERS))
     plan.add(family="crash", on="follower", at=_at("outage", outage), lasts=outage.lasts)
 
 
 def _sequel(plan: _Plan, outage: Fault) -> None:
-    """Perhaps a fault that makes the others depend on the server that returns, before it has caught up."""
+    """Usually add a fault that makes the others depend on the returning server before it has caught up."""
     sequel = weighted({"none": 2, "restart": 4, "takeover": 1, "partner": 2}, plan.random)
     if sequel == "restart" and plan.most_down:
         restart = _restart(plan, f"others:{outage.unit}", _at("return", outage))
@@ -276,7 +277,7 @@ def _sequel(plan: _Plan, outage: Fault) -> None:
 
 
 def _restart(plan: _Plan, on: str, at: Trigger) -> Fault:
-    """A restart of several servers. If they may not be down at once, random ones of them restart in a row."""
+    """Restart several servers, in sequence and at random if they may not be down together. Return the last kill."""
     servers = len(plan.target.servers)
     kill = plan.kill(on, at)
     for _ in range(0 if plan.most_down >= servers - 1 else servers - 1):
@@ -285,7 +286,7 @@ def _restart(plan: _Plan, on: str, at: Trigger) -> Fault:
 
 
 def _clocks_apart(plan: _Plan, outage: Fault) -> None:
-    """In some outages, the worst clocks for a lease: its holder's is behind, and those of the others are ahead."""
+    """Sometimes add the worst clock skew for a lease: the holder's clock is behind, and the others are ahead."""
     model = plan.target.model
     drift = max(tolerance.drift for tolerance in model.groups.values())
     amounts: Mapping[Family, Mapping[str, float]] = {
@@ -295,8 +296,8 @@ def _clocks_apart(plan: _Plan, outage: Fault) -> None:
     until = Trigger(moment="stop", follows=outage.unit)
     for family, amount in amounts.items():
         if family in plan.names and plan.chance(1 / 2):
-            for whom, shape in (("unit", "behind"), ("others", "ahead")):
-                on, at = f"{whom}:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE))
+            for selector, shape in (("unit", "behind"), ("others", "ahead")):
+                on, at = f"{selector}:{outage.unit}", _at("outage", outage, plan.time(AT_ONCE))
                 plan.add(family=family, on=on, shape=shape, at=at, lasts=outage.lasts, until=until, **amount)
 
 

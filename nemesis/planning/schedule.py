@@ -1,10 +1,11 @@
-"""The faults of a run, drawn from its seed.
+"""Generates a run's regular fault schedule from its seed.
 
-A drawn schedule is a row of episodes with quiet gaps between them, so that faults meet each other and the system can
-still make progress. A long run has several, one after the other. Each draws its own parameters, log-uniformly: they
-differ by orders of magnitude in how often, how long and how hard, and by default in which families they use at all
-(swarm testing: Groce, Zhang, Eide, Chen, Regehr, ISSTA 2012), because all faults at once hide what one of them alone
-would show.
+An *episode* is a set of overlapping faults, one of each type. A *schedule* is a sequence of episodes with fault-free
+gaps, so that faults interact and the system still makes progress. A long run has several consecutive schedules.
+
+Each schedule samples its own parameters log-uniformly, so frequency, duration and intensity vary by orders of
+magnitude. By default it also uses only a random subset of the fault types, because all faults together hide bugs that
+one alone would expose (swarm testing: Groce, Zhang, Eide, Chen, Regehr, ISSTA 2012).
 """
 
 import math
@@ -29,29 +30,29 @@ from .late_responses import PACE, late_answers
 from .patterns import DRAW, STOPPING, PatternContext
 
 SECTION = 10_000 * MILLISECOND
-"""About how long a schedule is: a longer run has several, each with parameters, families and patterns of its own."""
+"""The approximate length of one schedule. Each has separate parameters, fault types and patterns."""
 LONGER = 3
-"""How many times longer than expected a long run may take, since clients that are not served ask less."""
+"""A long run has faults for this multiple of its expected time, because unserved clients send fewer requests."""
 OVERTIME = 1.25
-"""For how many times the expected time a short run has faults. Most take longer still, and serve clients after that."""
+"""A short run has faults for this multiple of its expected time. Most take even longer, and then serve clients."""
 EARLY, DRAWS = 0.6, 20
-"""In this part of the first schedule each named family begins, if one of so many draws has it so."""
+"""Each requested fault type should start within this fraction of the first schedule. `DRAWS` limits the attempts."""
 
 GAP = (30 * MILLISECOND, 500 * MILLISECOND)
-"""The quiet time between episodes. This and the following are the bounds between which a run draws, log-uniformly."""
+"""The fault-free time between episodes. Schedules sample this and the following ranges log-uniformly."""
 LASTS = (20 * MILLISECOND, 3000 * MILLISECOND)
-"""Around the times after which systems take a node for dead: shorter goes unnoticed, longer is only repetition."""
+"""Fault durations, around typical failure detection timeouts. Shorter faults go unnoticed; longer ones add nothing."""
 MESSAGES_LAST = (200 * MILLISECOND, 3000 * MILLISECOND)
-"""Disturbed messages hardly stop anything, and a low rate takes time to hit one."""
+"""Message and packet faults last longer: they rarely block progress, and a low rate takes time to have an effect."""
 DELAY = (2 * MILLISECOND, 1000 * MILLISECOND)
 PACKET_DELAY = (1 * MILLISECOND, 200 * MILLISECOND)
 """From another rack to another continent."""
 JITTER = (0.01, 1.0)
-"""The part of a delay by which packets differ."""
+"""The variation of packet delays, as a fraction of the delay."""
 BANDWIDTH = (2_000, 1_000_000)
-"""Bytes a second. Little of it is ever used."""
+"""In bytes per second. The limits are low, because runs use little bandwidth."""
 FAR_JUMPS, FURTHEST = 2 / 3, 1 / 2
-"""The share of runs in which clocks jump by more than DELAY, and the share of these with the furthest jump."""
+"""The share of runs in which clocks jump by more than DELAY, and the share of these with the maximum jump."""
 
 TRIGGERED = 1 / 3
 """The share of faults that wait for an event: these hit short windows, as during a sync, far sooner than timed ones."""
@@ -63,45 +64,46 @@ MOMENTS: Mapping[TriggerEvent, tuple[int, int]] = {
     "complete": (2, 10),
     "role": (2, 3),
 }
-"""Moments of triggers: their weight, and the largest n that is drawn."""
+"""For each trigger event, its weight and the maximum `Trigger.n`."""
 AT_CLIENTS: Sequence[TriggerEvent] = ("invoke", "complete")
-"""The only ones where servers are programs that are not ours."""
+"""The only events in `MOMENTS` that can be observed for external programs."""
 SYNCS: Mapping[TriggerEvent, tuple[int, int]] = {"sync_start": (1, 10), "sync_done": (1, 10)}
-"""Further ones for kills, which lose what is not yet synced."""
+"""Additional trigger events for kills, which lose unsynced writes."""
 AT_DISK = 1 / 3
-"""The share of the kills of traced programs that wait for the disk."""
+"""The share of a traced program's kills that a disk event triggers."""
 DISK_MOMENTS: Mapping[tuple[TriggerEvent, str], int] = {
     ("writes", "after_send"): 4,
     ("writes", "other"): 1,
     ("sync_start", ""): 2,
     ("sync_done", ""): 1,
 }
-"""Their moments and types by weight. A program that sends and then writes may have promised what it has not stored."""
+"""Weights for these events. A program that sends and then writes may have acknowledged data that it has not stored."""
 AT_BLOCKED_WRITE = 1 / 3
 BLOCKED = (2 * MILLISECOND, 20 * MILLISECOND)
-"""The share of a single server's other kills that come while a write is blocked, and how long it was blocked then."""
+"""The share of a single server's other kills that first block a write, and the range for how long they block it."""
 
 AT_TRIGGER = 1 / 2
-"""The share of faults waiting for an event at a server that hit this very server."""
+"""Of the faults that an event at a server triggers, the share that target this server."""
 MESSAGE_AIMS = {"all": 6, "primaries": 2, "one": 2}
 AIMS = {"primaries": 5, "one": 3, "minority": 2}
-"""Selectors by weight. Whoever leads is hit most: there is no split brain without cutting off a primary."""
+"""Selector weights. Leaders are targeted most, because a split brain requires cutting off a primary."""
 SHAPE_WEIGHTS = {"isolate": 3, "sides": 3, "link": 2, "thirds": 0, "with-one": 0, "deaf-fully": 0}
-"""Weights of partition shapes, 1 for those not named: an old primary that clients still reach is what finds most.
-Those of weight 0 come in patterns."""
+"""Partition shape weights; the default is 1. A deposed primary that clients still reach exposes the most bugs. Shapes
+with weight 0 are left to patterns.
+"""
 
 FURTHER = 1 / 5
-"""The share of runs of the swarm in which each further family or pattern takes part."""
+"""The share of `swarm` schedules that include each pattern, and each fault type outside `CLASSIC`."""
 SHARES = {"admin": 1 / 2}
-"""The families and patterns with another share than that."""
+"""Overrides of `FURTHER`."""
 ALONE = 1 / 2
-"""The share of runs with the pattern `leaders` in which nothing else disturbs it."""
+"""Of the schedules with the `leaders` pattern, the share that have no other faults."""
 LATE_ANSWERS = 2 / 5
 """The share of a database's schedules that consist of the pattern `late-answers`."""
 LATE_ANSWERS_WITHOUT_FAILOVER = 1 / 5
 """That share for a store with `failover=0`. No other default fault holds responses or shortens client timeouts."""
 DEPOSING = ("leaders", "moving", "late", *KILLS)
-"""The further families and patterns that take leaders away."""
+"""The fault types and patterns outside the basic episodes that depose leaders."""
 UNSYNCED = (100 * MILLISECOND, 2000 * MILLISECOND)
 """How long before a power failure the disk stops."""
 POWER_AIMS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
@@ -109,13 +111,15 @@ POWER_AIMS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
 
 @dataclass(frozen=True)
 class Profile:
-    """What one schedule draws once: its families, and around which values the parameters of its faults are drawn.
+    """The parameters that a sequence of episodes samples once. Times are nanoseconds.
 
-    `gap` is the quiet time between episodes, `lasts` how long faults of a family last, `delays` the largest extra
-    delay of a message or of its duplicate, and the largest step of a clock, all in nanoseconds; `rates` are
-    probabilities per message or packet and how much faster a clock runs, `jitters` and `bandwidths` as in `Fault`.
-    `spread` is the part by which each gap and each length may differ from these. `turns` are the families of which each
-    episode has one.
+    Attributes:
+        families: The fault types.
+        gap: The mean fault-free time between episodes.
+        lasts: The mean duration of each fault type.
+        rates: `Fault.rate` for each type. `delays`, `jitters` and `bandwidths` set the corresponding fields.
+        spread: The fraction by which each gap and duration may differ from its mean.
+        turns: The fault types that alternate: each episode has only one of them.
     """
 
     families: tuple[Family, ...]
@@ -131,7 +135,7 @@ class Profile:
 
 @dataclass(frozen=True)
 class Run:
-    """What the faults of one schedule are drawn for; see `plan`. `first` is the number of the first of them."""
+    """The inputs for generating one schedule; see `plan`. `first` is the id of its first fault."""
 
     model: FaultModel
     groups: Mapping[str, str]
@@ -153,21 +157,25 @@ def plan(
     beyond_tolerance: bool = False,
     version: int = PLANNER,
 ) -> tuple[Fault, ...]:
-    """The faults of one run: schedules that follow each other until its end.
+    """Generate a run's faults, as consecutive schedules.
 
-    `faults` is `swarm` (a random non-empty part of the families and patterns that the fault model allows), `none`, or
-    families and patterns joined by commas, all of which are used. `groups` is the group of every server, `messages` the
-    names of the classes of messages. `duration` is how long the run is expected to be under faults, in nanoseconds: all
-    of them are over a little later, so that a run which took much longer, since clients were hardly served, serves them
-    after that. A long run has more. `version` is that of the planner.
+    Raises UsageError if `faults` names something that is unknown or beyond the fault model.
 
-    Raises UsageError if `faults` names something that does not exist or is beyond the fault model.
+    Args:
+        faults: `swarm` (a random non-empty subset of what the fault model allows), `none`, or comma-separated fault
+            types and patterns, all of which are used.
+        groups: The group of every server.
+        messages: The names of the message classes.
+        duration: The expected length of the fault phase, in nanoseconds. The faults end somewhat later (`OVERTIME`,
+            `LONGER`), so that a run that overruns because its clients were blocked can then serve them.
+        version: The planner version.
     """
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
     names = tuple(name for name in names if name not in (*DEMANDS, "stall"))
     if not is_swarm(faults) and model.foreign and version > 1:
-        names = tuple(name for name in names if name != "leaders")  # It consists of outages there (outages.py).
+        # For external programs, this pattern consists of outages (outages.py).
+        names = tuple(name for name in names if name != "leaders")
     if not names:
         return ()
     if not is_swarm(faults) and "late-answers" in names and len(groups) < 2:
@@ -196,7 +204,7 @@ def plan(
 
 
 def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) -> tuple[Fault, ...]:
-    """A rolling upgrade in the first two thirds of a run, numbered from `first`."""
+    """Generate a rolling upgrade in the first two thirds of a run, with ids from `first`."""
     slot = 2 * duration // (3 * len(servers))
     return tuple(
         Fault(
@@ -211,7 +219,7 @@ def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) ->
 
 
 def clock_step(model: FaultModel, random: Random) -> int:
-    """How far clocks jump at most: often as far as the model allows, else anything down to a second (nanoseconds)."""
+    """Sample a maximum clock jump in nanoseconds: often the model's limit, otherwise between a second and that."""
     furthest = _furthest_jump(model)
     if furthest <= DELAY[1] or random.random() < FURTHEST:
         return furthest
@@ -223,7 +231,7 @@ def _furthest_jump(model: FaultModel) -> int:
 
 
 def _with_far_jumps(faults: list[Fault], model: FaultModel, random: Random) -> list[Fault]:
-    """In most runs, clocks jump further than messages are delayed, if the model allows that."""
+    """In most runs, make clock jumps larger than message delays, if the model allows it."""
     if _furthest_jump(model) <= DELAY[1] or random.random() >= FAR_JUMPS:
         return faults
     step = clock_step(model, random)
@@ -231,7 +239,7 @@ def _with_far_jumps(faults: list[Fault], model: FaultModel, random: Random) -> l
 
 
 def _between(start: int, end: int, fault: Fault) -> Fault:
-    """A fault, whose own times begin at 0, of the schedule from `start` to `end`: none goes on into the next one."""
+    """Shift a fault into the schedule from `start` to `end`, and make it end by `end`."""
     at = fault.at
     if isinstance(at, int):
         return replace(fault, at=at + start, lasts=min(fault.lasts, end - start - at))
@@ -239,29 +247,32 @@ def _between(start: int, end: int, fault: Fault) -> Fault:
 
 
 def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> list[Fault]:
-    """Rows of episodes, each in the order in which faults begin or are armed, then patterns. With `swarm`, a part of
-    what is named."""
+    """Generate one schedule: episodes of the `CLASSIC` types, separate episodes for each other type, then patterns.
+
+    With `swarm`, use a random subset of `names`.
+    """
     classic = [family for family in CLASSIC if family in names]
-    further = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in CLASSIC]
-    drawn = _drawn(run, _part(classic, random) if swarm and classic else classic, run.first, random)
-    # Each name has a source of its own, so that what is drawn for one does not depend on which others there are.
+    extra_names = [name for name in (*FAMILIES, *PATTERNS) if name in names and name not in CLASSIC]
+    faults = _drawn(run, _part(classic, random) if swarm and classic else classic, run.first, random)
+    # Each name has a separate random stream, so that its faults do not depend on the other names.
     root = random.getrandbits(64)
-    sources = {name: Random(f"{root} {name}") for name in further}
+    sources = {name: Random(f"{root} {name}") for name in extra_names}
     late = sources.pop("late-answers", None)
     if swarm and classic:
         sources = {name: source for name, source in sources.items() if source.random() < SHARES.get(name, FURTHER)}
         if "leaders" in sources and sources["leaders"].random() < ALONE:
-            sources, drawn = {"leaders": sources["leaders"]}, []
-    # `late-answers` needs a leader that no other fault deposes. Simulated runs are many, so it joins the calm ones.
+            sources, faults = {"leaders": sources["leaders"]}, []
+    # `late-answers` needs a leader that no other fault deposes. Simulated runs are cheap, so it can wait for a schedule
+    # without such faults.
     if late is not None and len(run.groups) > 1:
-        calm = sources.keys().isdisjoint(DEPOSING) and all(fault.family.startswith("messages.") for fault in drawn)
+        calm = sources.keys().isdisjoint(DEPOSING) and all(fault.family.startswith("messages.") for fault in faults)
         if swarm and run.model.foreign and late.random() < _late_answers_share(run):
-            sources, drawn = {"late-answers": late}, []
+            sources, faults = {"late-answers": late}, []
         elif calm or not swarm:
             sources["late-answers"] = late
     for name, source in sources.items():
-        drawn += _further(run, name, _next_unit(drawn, run.first), source)
-    return drawn
+        faults += _further(run, name, _next_unit(faults, run.first), source)
+    return faults
 
 
 def _late_answers_share(run: Run) -> float:
@@ -270,38 +281,44 @@ def _late_answers_share(run: Run) -> float:
 
 
 def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fault]:
-    """A schedule in which each named family has a fault at a fixed time, early enough for the run to come to it.
+    """Generate a schedule in which each named fault type occurs early and at a fixed time.
 
-    A trigger may never fire, and a run may be shorter than expected. Of several draws, the best is taken.
+    A trigger may never fire, and a run may be shorter than expected. If no attempt covers every type, return the best.
     """
     named = [family for family in FAMILIES if family in names]
     best: tuple[int, list[Fault]] = -1, []
     for _ in range(DRAWS):
-        drawn, turns = _schedule(run, names, False, random), 0
-        of_patterns = {unit for fault in drawn if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
-        early = [fault for fault in drawn if fault.begins <= EARLY * run.duration and fault.unit not in of_patterns]
+        faults, covered = _schedule(run, names, False, random), 0
+        pattern_units = {unit for fault in faults if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
+        early = [fault for fault in faults if fault.begins <= EARLY * run.duration and fault.unit not in pattern_units]
         for family in named:
-            own = [fault for fault in early if fault.family == family]
-            turns += bool(own)
-            if own and all(isinstance(fault.at, Trigger) for fault in own):
-                timed = replace(own[0], at=own[0].begins, on="one" if own[0].on == "trigger" else own[0].on)
-                drawn[drawn.index(own[0])] = timed
-        if turns == len(named):
-            return drawn
-        best = max(best, (turns, drawn), key=lambda each: each[0])
+            candidates = [fault for fault in early if fault.family == family]
+            covered += bool(candidates)
+            if candidates and all(isinstance(fault.at, Trigger) for fault in candidates):
+                timed = replace(
+                    candidates[0],
+                    at=candidates[0].begins,
+                    on="one" if candidates[0].on == "trigger" else candidates[0].on,
+                )
+                faults[faults.index(candidates[0])] = timed
+        if covered == len(named):
+            return faults
+        best = max(best, (covered, faults), key=lambda each: each[0])
     return best[1]
 
 
 def _most(family: Family, run: Run) -> int | None:
-    """How many faults of a family a run has at most, None for any number. Who has stopped for good stays so: what came
-    after as many crashes as the system bears would only be kills, and leave it no time to serve."""
+    """Return the maximum number of faults of this type in a run, or None if it is unlimited.
+
+    Crashes are permanent. Beyond the model's limit they would become kills, and leave the system no time to serve.
+    """
     if family != "crash" or run.beyond_tolerance:
         return None
     return sum(limit(family, run.model.tolerance(group)) for group in {*run.groups.values()})
 
 
 def _stretched(fault: Fault, tempo: float) -> Fault:
-    """The fault in a time that passes more slowly."""
+    """Multiply a fault's start time, duration and deadline by `tempo`."""
     at = fault.at
     if isinstance(at, Trigger):
         at = replace(at, after=int(at.after * tempo), wait=int(at.wait * tempo))
@@ -311,7 +328,7 @@ def _stretched(fault: Fault, tempo: float) -> Fault:
 
 
 def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
-    """The faults of a further family, as a row of episodes of their own, or of a pattern."""
+    """Generate a pattern, or separate episodes for a fault type outside `CLASSIC`."""
     for family in FAMILIES:
         if family == name:
             return _drawn(run, [family], first, random)[: _most(family, run)]
@@ -332,25 +349,25 @@ def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
 
 
 def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> list[Fault]:
-    """A row of episodes of these families, numbered from `first`."""
+    """Generate a sequence of episodes with these fault types, with ids from `first`."""
     if not families:
         return []
     profile = _profile(families, run, random)
-    aims = {family: _aims(family, run) for family in profile.families}
+    selectors = {family: _aims(family, run) for family in profile.families}
     weights = run.model.shapes or {name: SHAPE_WEIGHTS.get(name, 1) for name in SHAPES}
     shapes = {name: weight for name, weight in weights.items() if SHAPES[name].servers <= len(run.groups)}
-    drawn = []
+    faults = []
     for unit, (family, start, lasts) in enumerate(_episodes(profile, run, random), start=first):
         if family == "partition" and not shapes:
-            continue  # one server, which nobody is cut from
+            continue  # There are too few servers for any of the shapes.
         at = _when(family, start, run.model, random)
-        on = _whom(at, aims[family], random)
+        on = _whom(at, selectors[family], random)
         if family == "kill" and run.model.traced:
             at, on = _aimed_at_disk(at, on, start, run)
         shape = weighted(shapes, random) if family == "partition" else ""
         if family == "links.hold":
             on = random.choice((f"{on} > all", f"all > {on}"))
-        drawn.append(
+        faults.append(
             Fault(
                 unit=unit,
                 family=family,
@@ -364,7 +381,7 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
                 bandwidth=profile.bandwidths.get(family, 0),
             )
         )
-    return drawn
+    return faults
 
 
 def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
@@ -390,7 +407,7 @@ def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
     if "links.hold" in families:
         return changed(profile, bandwidths={"links.hold": random.choice((0, within(*PACE)))})
     if "power" in families:
-        unsynced = within(*UNSYNCED)  # is part of the fault, which may be half as long as `lasts`
+        unsynced = within(*UNSYNCED)  # The disk stall must fit into the fault, which may be half as long as `lasts`.
         lasts = profile.lasts["power"] + int(2 * unsynced / run.model.tempo)
         return changed(profile, delays={"power": unsynced}, lasts={"power": lasts})
     if "clients.timeout" in families:
@@ -399,8 +416,10 @@ def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
 
 
 def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
-    """The families that would keep each other from having an effect: those that stop servers, if only one server may be
-    away. A program that is not ours takes longer to start again than it takes until the next fault of an episode."""
+    """Return the fault types that must alternate: kills and pauses, if only one external server may be unavailable.
+
+    An external program would still be restarting at the episode's next fault, which could then have no effect.
+    """
     if run.beyond_tolerance or not run.model.foreign:
         return ()
     sizes = Counter(run.groups.values())
@@ -410,7 +429,7 @@ def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
 
 
 def _with_packets(profile: Profile, random: Random) -> Profile:
-    """The profile with what faults of packets need."""
+    """Add the parameters of packet faults to the profile."""
     delay = int(log_uniform(random, *PACKET_DELAY))
     delays: dict[Family, int] = dict.fromkeys(("packets.delay", "packets.reorder"), delay)
     return changed(
@@ -426,8 +445,7 @@ def _lengths(family: Family) -> tuple[float, float]:
 
 
 def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Family, int, int]]:
-    """Family, start and length of every fault: one of each family, or of those that take turns, all begun before the
-    first ends; then a gap."""
+    """Yield each fault's type, start and duration. In an episode, all faults start before the first one ends."""
 
     def about(time: int) -> int:
         return int(time * random.uniform(1 - profile.spread, 1 + profile.spread))
@@ -440,7 +458,7 @@ def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Fami
                 random.sample(profile.turns, len(profile.turns)) if run.version > 1 else [random.choice(profile.turns)]
             )
         left_out = {*profile.turns} - {turns.pop()} if turns else ()
-        lasts = {family: about(around) for family, around in profile.lasts.items() if family not in left_out}
+        lasts = {family: about(mean) for family, mean in profile.lasts.items() if family not in left_out}
         first = random.choice(tuple(lasts))
         begins = {family: start + int(random.uniform(0, lasts[first])) for family in lasts if family != first}
         begins[first] = start
@@ -467,12 +485,12 @@ def _whom(at: int | Trigger, aims: Mapping[str, int], random: Random) -> str:
 
 
 def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[int | Trigger, str]:
-    """When a kill of a traced program comes, and whom it hits. Some wait for a write or a sync, and hit that server.
+    """Return the `at` and `on` for a kill of a traced program. Some kills wait for a server to write or sync.
 
-    If one thread writes while another one answers, the write usually wins the race. So some kills block a write first.
+    If one thread writes while another one responds, the write usually wins the race, so some kills first block a write.
     Only a single server gets these, because replicas would still have the data.
 
-    The draws are seeded by the kill's time, so that all other faults are those that the seed gives in real time.
+    The kill's start time seeds these choices, so that all other faults are the same as in real mode.
     """
     random = Random(start)
     target = "all" if on == "all" else "trigger"
@@ -486,7 +504,7 @@ def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[in
 
 
 def _aims(family: Family, run: Run) -> Mapping[str, int]:
-    """Selectors by weight. All servers, or all of a group, are stopped at once only where some group survives that."""
+    """Return the selector weights. All servers, or a whole group, are stopped only if some group tolerates that."""
     if family == "power":
         return POWER_AIMS
     if FAMILIES[family].rate or family in (*CLOCKS, *PACKETS):
@@ -501,7 +519,7 @@ def _aims(family: Family, run: Run) -> Mapping[str, int]:
 
 
 def _part(families: Sequence[Family], random: Random) -> tuple[Family, ...]:
-    """A non-empty part of the families, in order; all parts are equally likely."""
+    """Return a uniformly random non-empty subset of the fault types, in their original order."""
     chosen = random.randrange(1, 2 ** len(families))
     return tuple(family for position, family in enumerate(families) if chosen >> position & 1)
 
