@@ -98,8 +98,9 @@ class Interceptor:
                 wire.hold(end)
                 self._simulation.timers.call(LAST_BREATH, wire.let_go, end)
             return True
-        for each in () if is_answer else passing:
-            self.kinds.see(each, (call.caller, call.callee))
+        if not is_answer:
+            for each in passing:
+                self.kinds.see(each, (call.caller, call.callee))
         return self._passes_traps(wire, end, passing)
 
     def _passes_traps(self, wire: Wire, end: int, passing: Collection[InFlightMessage]) -> bool:

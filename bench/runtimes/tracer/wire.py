@@ -143,7 +143,8 @@ class Wire(Link):
         Returns the time at which the last of them goes on; 0 if none waits.
         """
         now = self._timers.now
-        for packet in () if self.is_blocked else self._kept:
+        unblocked = () if self.is_blocked else self._kept
+        for packet in unblocked:
             is_resent = packet.flag in (Flag.SYN, Flag.DATA, Flag.FIN)
             if is_resent and now - packet.sent >= LONG_CUT and packet.receiver not in self._backoffs:
                 due = self._backoffs[packet.receiver] = _next_attempt(packet, now)
