@@ -85,9 +85,10 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
             "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
         )
     history = read("the data frame", data, None, parse(fields, answers))
-    for meaning in ("key", "value", "input", "output"):
-        for field in history.reading.fields.get(meaning, ()) if history.reading else ():
-            _require_digits(frame, field)
+    if history.reading:
+        for meaning in ("key", "value", "input", "output"):
+            for field in history.reading.fields.get(meaning, ()):
+                _require_digits(frame, field)
     return history
 
 

@@ -65,7 +65,8 @@ def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
     steps = [step for each in events for step in each["value"]]
     known = {*steps}
     for _, key, found in (step for step in steps if step[0] == "r" and step[2] is not None):
-        for step in [("append", key, each) for each in found] if isinstance(found, tuple) else [("w", key, found)]:
+        writes = [("append", key, each) for each in found] if isinstance(found, tuple) else [("w", key, found)]
+        for step in writes:
             if step not in known:
                 known.add(step)
                 yield step

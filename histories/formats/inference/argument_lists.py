@@ -26,7 +26,8 @@ def list_of_arguments(sample: Sample) -> None:
         return
     for field in [each for each in sample.free() if _may_be_arguments(sample, each)]:
         are_hashes = all(stems(f)[0] in OF_HASHES for f in sample.functions)
-        for keys in (0, 1, 2) if are_hashes else (0, 1):
+        key_counts = (0, 1, 2) if are_hashes else (0, 1)
+        for keys in key_counts:
             if _have_lengths(sample, field, keys):
                 _split(sample, field, keys)
                 return

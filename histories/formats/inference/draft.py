@@ -118,7 +118,9 @@ class MappingBuilder:
         labels = (", ".join(f"{m} `{f}`" if f else f"no {m}" for m, f in each.items()) for each in allowed)
         options = ({("fields", meaning): field for meaning, field in each.items()} for each in allowed)
         self.ask(subject, dict(zip(labels, options, strict=True)))
-        for meaning, field in allowed[0].items() if allowed else ():
+        if not allowed:
+            return
+        for meaning, field in allowed[0].items():
             if not self.is_given(meaning):
                 self.fields[meaning] = tuple(filter(None, field.split("+")))
 

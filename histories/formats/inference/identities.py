@@ -81,7 +81,9 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
     """`PUT /kv/a?cas=7` may have a condition, and `GET /kv/a?version=3` may ask for an old value."""
     draft = sample.draft
     keys = [*map(sample.field, draft.having("key"))]
-    for field in () if draft.is_given("key") else keys or sample.free("key"):
+    if draft.is_given("key"):
+        return
+    for field in keys or sample.free("key"):
         urls, paths = _urls_in(field), {url.path for url in _urls_in(field)}
         parts = {name for url in urls for name in url.others if stem(name) in TAGS}
         parts |= {name for url in _urls_in(field, MUTATING_OPS) for name in url.others if stem(name) not in _SETTINGS}
@@ -95,7 +97,9 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
 def _space_of_keys(sample: Sample) -> None:
     """`table=users key=1` and `table=orders key=1` are two objects."""
     draft = sample.draft
-    for field in () if draft.is_given("key") else sample.free():
+    if draft.is_given("key"):
+        return
+    for field in sample.free():
         said = field.inputs()
         is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(said))
         if is_space and 1 < len(said) < len(sample.kinds):
@@ -112,7 +116,9 @@ def _field_of_a_hash(sample: Sample) -> None:
 def _machine_of_clients(sample: Sample) -> None:
     """`pod=a thread=1` and `pod=b thread=1` are two clients. A `host` may also be the server."""
     draft = sample.draft
-    for field in () if draft.invocations else sample.free():
+    if draft.invocations:
+        return
+    for field in sample.free():
         client = draft.having("client")
         if field.stem not in MACHINES | {"host"} or not client or sample.determines(client, field.name):
             continue

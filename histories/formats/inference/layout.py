@@ -57,7 +57,9 @@ def require_readable_times(draft: MappingBuilder, table: Table) -> None:
     names = [
         each for each in draft.free(table.raw) if candidate_meanings(each) and candidate_meanings(each).keys() <= _TIMES
     ]
-    for field in () if found else names:
+    if found:
+        return
+    for field in names:
         cells = enumerate(table.column(field)[:SAMPLE])
         for row, cell in ((row, cell) for row, cell in cells if re.search(r"\d", str(cell)) and not is_time(cell)):
             why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
@@ -104,7 +106,8 @@ def take_options(draft: MappingBuilder, table: Table) -> None:
         if text.rpartition(":")[2] in UNITS and ":" in text:
             text, _, draft.units[meaning] = text.rpartition(":")
         draft.fields.setdefault(meaning, ())
-        for field in [text] if text in table else filter(None, text.split("+")):
+        field_names = [text] if text in table else filter(None, text.split("+"))
+        for field in field_names:
             alike = (
                 [field]
                 if field in table

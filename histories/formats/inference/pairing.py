@@ -56,10 +56,11 @@ class Pairing:
     def _named_clients(self) -> list[str]:
         """The fields that are named like clients. One that several machines share comes with the machine first."""
         found = sorted(self.search.candidates("client", bool), key=self.is_constant)
-        for machine in self.free if found and not self.draft.is_given("client") else ():
-            is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(found[0]))
-            if is_machine and self.count(both := f"{machine}+{found[0]}") > self.count(found[0]):
-                found.insert(0, both)
+        if found and not self.draft.is_given("client"):
+            for machine in self.free:
+                is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(found[0]))
+                if is_machine and self.count(both := f"{machine}+{found[0]}") > self.count(found[0]):
+                    found.insert(0, both)
         return found
 
     def _ids(self) -> list[str]:

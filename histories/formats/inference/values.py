@@ -95,7 +95,9 @@ def answers_of_cas(sample: Sample) -> None:
     draft = sample.draft
     held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITE_OPS)
     lack_answers = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
-    for name in () if draft.invocations else draft.having("value"):
+    if draft.invocations:
+        return
+    for name in draft.having("value"):
         said = set() if name in draft.having("expected", "new") else sample.field(name).answers({"cas"})
         are_words = lack_answers and len(said) <= FEW and types(said) == {str} and said.isdisjoint(held)
         if said and (said <= {False, True} or are_words):

@@ -27,8 +27,9 @@ def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iter
             is_done = doing == name and not once
             doing, detail = None if is_done else name, None if value is None else text_of(value_of(value))
             ended = [unit for unit, fault in active.items() if _ends(name, fault)]
-            for unit in ended if is_done or once else ():
-                yield NemesisEvent(what="stop", time=time, unit=unit, fault=active.pop(unit), detail=detail)
+            if is_done or once:
+                for unit in ended:
+                    yield NemesisEvent(what="stop", time=time, unit=unit, fault=active.pop(unit), detail=detail)
             if once and not ended and name.startswith(("heal", "restart", "sigcont")):
                 yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
             elif not ended and not is_done and not name.startswith("stop"):

@@ -144,9 +144,10 @@ def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]
     repeating = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
     unsure = sums | {f for f in repeating if kinds[f] not in WRITE_OPS | REFUSABLE}
-    for f, given, answer in combinations(said, "f", "input", "output") if unsure else ():
-        if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
-            repeating -= sums if f in sums else {f}
+    if unsure:
+        for f, given, answer in combinations(said, "f", "input", "output"):
+            if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
+                repeating -= sums if f in sums else {f}
 
     found = _without_echoes(said, stated, {f: kinds[f] == "cas" for f in repeating})
     return recoded(found, "input", _transfer) if "transfer" in kinds.values() else found

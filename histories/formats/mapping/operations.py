@@ -57,9 +57,10 @@ def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]
 def malformed_comparison(reading: FieldMapping, history: History) -> tuple[str, Value] | None:
     """The name and the input of the first compare-and-set whose input is not [expected, new]."""
     comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
-    for f, value in combinations(history.columns, "f", "input") if comparing else ():
-        if f in comparing and (type(value) is not tuple or len(value) != 2):
-            return f, value
+    if comparing:
+        for f, value in combinations(history.columns, "f", "input"):
+            if f in comparing and (type(value) is not tuple or len(value) != 2):
+                return f, value
     return None
 
 
@@ -163,9 +164,10 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     found = cells.meant_endings()
     # A recorder may note the end only if nothing was raised. "Not found" is an answer all the same.
     missing = {row for row, each in enumerate(found) if each == "absent" and cells.kinds[row] in ("read", "get")}
-    for row, tag in enumerate(cells.unchanged_tags()) if "unchanged" in found else ():
-        if found[row] == "unchanged":  # the tag joins the output later
-            found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
+    if "unchanged" in found:
+        for row, tag in enumerate(cells.unchanged_tags()):
+            if found[row] == "unchanged":  # the tag joins the output later
+                found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
     for row, is_found in cells.marked("found"):
         if not is_found and found[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
             found[row] = "absent"

@@ -161,7 +161,10 @@ def with_meanings(reading: FieldMapping, history: History) -> History:
                 outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
         echoes, tells_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
         _replace_cells(new.output, answers.rows(f), outputs, len(old.values))
-        for row in answers.rows(f) if echoes or tells_old_text else among(answers.rows(f), old.output, outcomes.keys()):
+        candidate_rows = (
+            answers.rows(f) if echoes or tells_old_text else among(answers.rows(f), old.output, outcomes.keys())
+        )
+        for row in candidate_rows:
             each = old.output[row]
             if echoes and each and values[each] == values[old.input[row]]:
                 new.output[row] = done
@@ -173,11 +176,12 @@ def with_meanings(reading: FieldMapping, history: History) -> History:
             elif tells_old_text and each not in outputs and type(values[each]) is type(values[old.input[row]]) is str:
                 new.output[row] = number(values[each] + values[old.input[row]])
         nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
-        for row in answers.rows(f, ok=False) if nothing and kind in COMPARING | COUNTER_OPS | READ_OPS else ():
-            if (given := values[old.input[row]]) in nothing:
-                new.input[row] = 0
-            elif kind in COMPARING and given[0] in nothing:
-                new.input[row] = number((None, given[1]))
+        if nothing and kind in COMPARING | COUNTER_OPS | READ_OPS:
+            for row in answers.rows(f, ok=False):
+                if (given := values[old.input[row]]) in nothing:
+                    new.input[row] = 0
+                elif kind in COMPARING and given[0] in nothing:
+                    new.input[row] = number((None, given[1]))
     if reading.is_for_own_model:  # which may ask who made a call
         history = history.with_labels(replace(history.labels, clients=tuple(clients.items())))
     return history.with_columns(new)

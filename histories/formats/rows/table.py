@@ -32,12 +32,13 @@ class Table:
 
     def _spread(self, prefix: str, records: Sequence[dict[str, Any]]) -> None:
         names = dict.fromkeys(chain.from_iterable(records))
-        for name in names if not prefix or (len(names) <= _WIDEST and prefix.count(".") < _DEEPEST) else ():
-            field = f"{prefix}{value_of(name)}"
-            column = self.raw[field] = [record.get(name) for record in records]
-            self.types[field] = {*map(type, column)} - {type(None)}
-            if dict in self.types[field]:
-                self._spread(f"{field}.", [each if type(each) is dict else {} for each in column])
+        if not prefix or (len(names) <= _WIDEST and prefix.count(".") < _DEEPEST):
+            for name in names:
+                field = f"{prefix}{value_of(name)}"
+                column = self.raw[field] = [record.get(name) for record in records]
+                self.types[field] = {*map(type, column)} - {type(None)}
+                if dict in self.types[field]:
+                    self._spread(f"{field}.", [each if type(each) is dict else {} for each in column])
 
     def __contains__(self, field: str) -> bool:
         outer, _, place = field.rpartition(".")

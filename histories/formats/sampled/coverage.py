@@ -64,7 +64,9 @@ def require_exact_times(reading: FieldMapping, excerpt: Excerpt, timeline: Timel
 def require_one_spelling(reading: FieldMapping, scan: Scan) -> None:
     """Mirrors `infer_spellings`: a table must not have both `1.5` and `1.50`. The sample has the special values."""
     require(not reading.spellings, "several spellings of one value")
-    for meanings in (("key",), ("client",), _VALUES) if scan.delimiter else ():
+    if not scan.delimiter:
+        return
+    for meanings in (("key",), ("client",), _VALUES):
         fields = [field for meaning in meanings for field in reading.fields.get(meaning, ())]
         cells = sum((scan.cells[field] for field in fields if field in scan.cells), array("i"))
         irregular = array("i", distinct(among(cells, scan.types, {CellType.IRREGULAR})))

@@ -67,9 +67,10 @@ def _calls(log: Log, draft: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
     if not draft.invocations and not draft.having("call", "return"):
         return ((place, place, None, None) for place in range(len(log.records))), Labels("none")
     f = first_field(draft, "f")
-    for record, line in () if draft.invocations else zip(log.records, log.lines, strict=True):
-        if not record.get(f):  # the general reader would leave it out
-            raise HistoryError(_why_unknown(None, record), log.path, line)
+    if not draft.invocations:
+        for record, line in zip(log.records, log.lines, strict=True):
+            if not record.get(f):  # the general reader would leave it out
+                raise HistoryError(_why_unknown(None, record), log.path, line)
     infer_rounding(draft, log.table)
     layout = widened_layout(reading := draft.reading(), log.table)
     calls = zip(layout.asked, layout.answered, layout.invoked, layout.completed, strict=True)

@@ -33,8 +33,9 @@ def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocat
         if isinstance(text := each.constants[place], str)
     ]
     spellings: dict[tuple[str, str], set[str]] = {}
-    for name, text in {*_written_texts(executions, blame)} if compared else ():
-        spellings.setdefault((name, _folded(text)), set()).add(text)
+    if compared:
+        for name, text in {*_written_texts(executions, blame)}:
+            spellings.setdefault((name, _folded(text)), set()).add(text)
     for each, name, text in compared:
         written = spellings.get((name, _folded(text)), set())
         if (others := written - {text}) and (is_collated or text not in written):
@@ -47,7 +48,8 @@ def _written_texts(executions: Sequence[Execution], blame: ErrorLocation) -> Ite
     for each in executions:
         if each.query.verb != SELECT:
             blame.statement = each.statement
-            for row in each.inserted() if each.query.inserted else [each.assigned()]:
+            written_rows = each.inserted() if each.query.inserted else [each.assigned()]
+            for row in written_rows:
                 yield from ((name, value) for name, value in row.items() if isinstance(value, str))
 
 

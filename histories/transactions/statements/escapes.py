@@ -53,5 +53,6 @@ def _texts(result: Any) -> Iterator[str]:
     if isinstance(result, str):
         yield result
     elif isinstance(result, list | tuple | dict):
-        for each in result.values() if isinstance(result, dict) else result:
+        children = result.values() if isinstance(result, dict) else result
+        for each in children:
             yield from _texts(each)

@@ -164,5 +164,6 @@ def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft:
     steps = [tuple(decoded_step(*step) for step in each.steps) for each in statements]
     if steps != [each.steps for each in statements]:
         meaning = draft.given_meaning("read", ALL) or draft.meaning(ALL, ("decoded", "value"), "read")
-        for statement, own in zip(statements, steps, strict=True) if meaning == "decoded" else ():
-            statement.steps = own
+        if meaning == "decoded":
+            for statement, own in zip(statements, steps, strict=True):
+                statement.steps = own

@@ -76,7 +76,9 @@ def _drop_implied(transactions: Sequence[Transaction]) -> None:
     for transaction in transactions:
         read = set()
         for statement in transaction.statements:
-            for f, key, value in statement.steps if statement.outcome == "ok" else ():
+            if statement.outcome != "ok":
+                continue
+            for f, key, value in statement.steps:
                 if f == READ and value is not None:
                     read.add(key)
                 elif f == EXISTS and value is None and key in read and key not in deleted:

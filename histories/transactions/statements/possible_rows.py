@@ -103,7 +103,9 @@ class PossibleRows:
         cells: dict[tuple[Key | None, str], _Writers] = defaultdict(lambda: defaultdict(list))
         columns: dict[str, _Writers] = defaultdict(lambda: defaultdict(list))
         for each in self.executions:
-            for key, row, is_new in written_by(each) if each.statement.outcome != "fail" else ():
+            if each.statement.outcome == "fail":
+                continue
+            for key, row, is_new in written_by(each):
                 if is_new and key is not None:
                     inserts.setdefault(key, []).append(each.statement)
                 for name, value in row.items():

@@ -74,7 +74,8 @@ class Answers:
             return answer
         said = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
         said += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
-        for field in self.outputs if has_input else self.results:
+        result_fields = self.outputs if has_input else self.results
+        for field in result_fields:
             if (value := record.get(field)) is not None and not (has_input and value in self._inputs(statement)):
                 self._take(decoded(value), kind, answer, said)
         for field in self.counts:

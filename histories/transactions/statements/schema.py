@@ -113,10 +113,13 @@ class _Usage:
         for each in self.executions:
             query = each.query
             terms = [*query.assigned.items(), *((name, at) for at, name in query.where.compared.items())]
-            for row in query.inserted if query.verb == INSERT else ():
-                terms += zip(query.named or range(len(row)), row, strict=False)  # type: ignore[arg-type]
+            if query.verb == INSERT:
+                for row in query.inserted:
+                    terms += zip(query.named or range(len(row)), row, strict=False)  # type: ignore[arg-type]
             yield from ((column, each.constants[term]) for column, term in terms if type(term) is int)
-            for found in _listed(each.answer.result) if query.shown else ():
+            if not query.shown:
+                continue
+            for found in _listed(each.answer.result):
                 if isinstance(found, dict):
                     yield from ((str(label).lower(), value) for label, value in found.items())
                 else:

@@ -41,8 +41,9 @@ class Transaction(Struct, frozen=True, gc=False):
 def transactions_of(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> list[Transaction]:
     """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
     found = [*_Sessions(statements, draft, path).transactions()]
-    for each in found if any(statement.is_in_batch for statement in statements) else ():
-        _require_whole_batches(each, path)
+    if any(statement.is_in_batch for statement in statements):
+        for each in found:
+            _require_whole_batches(each, path)
     return sorted(found, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
 
 

@@ -227,13 +227,14 @@ def _term(node: Any, *, in_row: bool) -> Term:
 def _where(clause: Any) -> Where:
     by_column: dict[str, list[_Test]] = defaultdict(list)
     opaque, constant = [], []
-    for part in _joined(clause.this, exp.And) if clause else ():
-        if places := _constants_of(part):
-            constant.append(places)
-        elif (tests := _tests(part)) and (column := _column_of(tests[0][0])):
-            by_column[column] += tests
-        else:
-            opaque.append(f"({_text(part)})")
+    if clause:
+        for part in _joined(clause.this, exp.And):
+            if places := _constants_of(part):
+                constant.append(places)
+            elif (tests := _tests(part)) and (column := _column_of(tests[0][0])):
+                by_column[column] += tests
+            else:
+                opaque.append(f"({_text(part)})")
     plain = [(name, *test[1:]) for name, own in by_column.items() for test in own if _column(test[0])]
     return Where(
         {name: " and ".join(map(_template, own)) for name, own in by_column.items()},

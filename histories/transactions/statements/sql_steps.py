@@ -192,9 +192,12 @@ def _choose_columns(
     formulas = [(q, name, t.column) for q in queries for name, t in q.assigned.items() if isinstance(t, Formula)]
     for _ in formulas:
         observed |= {source for _, name, source in formulas if name in observed}
-    for name in sorted(observed & definition.generated) if definition else ():
-        blame.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
-        raise HistoryError(f"the engine computes the column {name}, so it cannot be checked: select the other columns")
+    if definition:
+        for name in sorted(observed & definition.generated):
+            blame.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
+            raise HistoryError(
+                f"the engine computes the column {name}, so it cannot be checked: select the other columns"
+            )
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     lacking = ""
     if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(draft) is False):
@@ -248,8 +251,12 @@ def _require_key(table: Table, executions: Sequence[Execution], blame: ErrorLoca
         if table.key[0] in KEYS or (len(table.columns) == 2 and is_usual):
             return
     present = set()
-    for each in () if table.has_primary_key else executions:
-        for f, register, _ in each.statement.steps if each.statement.outcome == "ok" else ():
+    if table.has_primary_key:
+        return
+    for each in executions:
+        if each.statement.outcome != "ok":
+            continue
+        for f, register, _ in each.statement.steps:
             if f == DELETE:
                 present.discard(register)
             elif f == WRITE and _makes_keys(each):

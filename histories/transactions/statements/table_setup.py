@@ -55,7 +55,9 @@ def definitions_in(
             if found.table not in used:
                 definitions[found.table] = found
     for name, definition in definitions.items():
-        for parent in sorted(definition.follows) if name in by_table else ():
+        if name not in by_table:
+            continue
+        for parent in sorted(definition.follows):
             key = definitions[parent].key if parent in definitions else ()
             for change in by_table.get(parent, ()):
                 if change.query.verb == DELETE or not change.query.assigned.keys().isdisjoint(key):
