@@ -1,4 +1,4 @@
-"""Makes a statement of each request and its answer. The general reader pairs them, and reads their times."""
+"""Builds a `Statement` from each request and its response. The general reader pairs them and reads their times."""
 
 import re
 from collections.abc import Iterator
@@ -21,11 +21,11 @@ from .statement import BEGIN, Statement
 _PLAIN: Final = (int, str, type(None))
 
 _Call = tuple[int, int | None, int | None, int | None]
-"""The places of the two records of a statement, which are equal if one has both parts, and its two times."""
+"""A statement's request and response record indices (equal if one record has both), and its start and end times."""
 
 
 def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Labels]:
-    """The statements in the order of their calls, and the kind of their times. Raises HistoryError."""
+    """Return the statements in time order, and the labels for their timestamps. Raises HistoryError."""
     f, client, txn = (first_field(draft, meaning) for meaning in ("f", "client", "txn"))
     kind_named = cache(lambda text: kind_of(text, draft.options))
     calls, labels = _calls(log, draft)
@@ -42,13 +42,14 @@ def statements_of(log: Log, draft: MappingBuilder) -> tuple[list[Statement], Lab
         if call is not None and return_ is None and kind != BEGIN:
             response = None
         statements.append(Statement(log.lines[begin], text, kind, session, name, call, return_, request, response))
-    is_stamped_at_end = draft.having("return") and not draft.having("call")  # then a call has the error of a duration
+    # A start time that is computed from a duration is less precise, so sort by the end time then.
+    is_stamped_at_end = draft.having("return") and not draft.having("call")
     statements.sort(key=lambda each: (each.return_ if is_stamped_at_end else each.call) or 0)
     return statements, labels
 
 
 def first_field(draft: MappingBuilder, meaning: str) -> Any:
-    """The field with this meaning; None if there is none, which no record has as a name."""
+    """Return the first field with this meaning, or None, which is safe to pass to `record.get`."""
     return next(iter(draft.having(meaning)), None)
 
 
@@ -65,7 +66,7 @@ def _why_unknown(text: object, record: Record) -> str:
 
 def _calls(log: Log, draft: MappingBuilder) -> tuple[Iterator[_Call], Labels]:
     if not draft.invocations and not draft.having("call", "return"):
-        return ((place, place, None, None) for place in range(len(log.records))), Labels("none")
+        return ((index, index, None, None) for index in range(len(log.records))), Labels("none")
     f = first_field(draft, "f")
     if not draft.invocations:
         for record, line in zip(log.records, log.lines, strict=True):

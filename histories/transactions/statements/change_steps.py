@@ -33,7 +33,7 @@ _UNKNOWN_ROWS: Final = "the rows that this statement changed are unknown: record
 
 
 class Changes:
-    """Makes the steps that change one table."""
+    """Builds the steps for the inserts, updates and deletes of one table."""
 
     def __init__(self, reads: Reads, draft: MappingBuilder) -> None:
         self.reads, self.table, self.possible, self.draft = reads, reads.table, reads.possible, draft
@@ -47,19 +47,19 @@ class Changes:
             return self._no_change(execution)
         if statement.is_in_batch and statement.outcome == "ok" and len(execution.listed_keys() or ()) != 1:
             raise HistoryError(UNEVEN_BATCH)
-        found = self._found(execution)
-        if found is None:
+        matched = self._found(execution)
+        if matched is None:
             if statement.outcome == "fail":
                 return []
             raise HistoryError(_UNKNOWN_ROWS)
         statement.is_uncounted = not rows and execution.answer.count is None and statement.outcome == "ok"
         if execution.query.verb == DELETE:
-            deletes = [step for key, _ in found for step in _deletes(self.table, key)]
-            return deletes if statement.is_uncounted else [*self.reads.steps(execution, found), *deletes]
-        return self._update(execution, found)
+            deletes = [step for key, _ in matched for step in _deletes(self.table, key)]
+            return deletes if statement.is_uncounted else [*self.reads.steps(execution, matched), *deletes]
+        return self._update(execution, matched)
 
     def _found(self, execution: Execution) -> Found | None:
-        """The rows that a change has found, with the cells that it returned; None if they are not known."""
+        """Return the rows that a change matched, with the cells that it returned, or None if they are unknown."""
         rows, count = execution.rows, execution.answer.count
         if rows and execution.query.assigned.keys().isdisjoint(self.table.key):
             return self.possible.with_keys(execution, rows)
@@ -67,7 +67,7 @@ class Changes:
             keys: list[Key] | None = [key]
         elif rows or count is not None:
             keys = self.possible.found_by(execution, len(rows) if rows else count or 0)
-        else:  # without an answer, the change is done if its one row matched
+        else:  # Without a count, assume that a failed or indeterminate change targets its one listed row.
             keys = execution.listed_keys() if execution.statement.outcome != "ok" else None
             keys = keys if keys and len(keys) == 1 else None
         return None if keys is None else [(key, rows[0] if rows else {}) for key in keys]
@@ -104,7 +104,7 @@ class Changes:
         return bool(is_of_key and re.search(DUPLICATE, error))
 
     def _no_change(self, execution: Execution) -> list[Any]:
-        """The reads of a change that counts no row. For MariaDB, each matching row may have had the new values."""
+        """Return the reads of a change with a row count of 0. In MariaDB, matching rows may have had the new values."""
         if not self._may_be_unchanged(execution) or COUNTS_UNCHANGED.ask(self.draft):
             return self.reads.steps(execution, ())
         cells = [(name, value) for name, value in execution.assigned().items() if name in self.table.observed]
@@ -112,7 +112,10 @@ class Changes:
         return [step for test in tests for step in self.reads.steps(execution, (), test)]
 
     def _may_be_unchanged(self, execution: Execution) -> bool:
-        """A row can have had a value only from another statement, or from before the log, unless that creates it."""
+        """Return whether an update may have matched rows that already had the new values.
+
+        Such values must come from another statement, or from before the log if the log does not create the table.
+        """
         if execution.statement.has_tag or execution.rows is not None or not execution.query.assigned:
             return False
         for name, term in execution.query.assigned.items():
@@ -126,22 +129,22 @@ class Changes:
                     return False
         return True
 
-    def _update(self, execution: Execution, found: Found) -> list[Any]:
+    def _update(self, execution: Execution, matched: Found) -> list[Any]:
         """The reads of the old rows, and then the writes."""
         table, cells = self.table, execution.assigned()
         is_constant = not execution.rows and None not in cells.values() and cells.keys().isdisjoint(table.key)
-        if is_constant and not execution.statement.is_uncounted:  # most updates, which need none of the rest
+        if is_constant and not execution.statement.is_uncounted:  # Fast path for the most common updates.
             names = [name for name in table.kept if name in cells]
-            writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in found for name in names]
-            return self.reads.steps(execution, found) + writes
-        updates = [_RowUpdate(execution, key, returned) for key, returned in found]
+            writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in matched for name in names]
+            return self.reads.steps(execution, matched) + writes
+        updates = [_RowUpdate(execution, key, returned) for key, returned in matched]
         writes = [step for each in updates for step in each.writes()]
         needed = [register for each in updates for register in each.needed]
         if execution.statement.is_uncounted and writes:
             return [*((READ, register, OLD) for register in needed), *writes]
         execution.statement.is_uncounted = False
         if not writes and execution.answer.count is None and not execution.rows:
-            return []  # it shows nothing, and nobody looks at what it changed
+            return []  # It reveals nothing, and the changed columns are never observed.
         opaque = next((each.opaque for each in updates if each.opaque), "")
         reads = self.reads.steps(execution, [(each.key, each.old) for each in updates], opaque=opaque)
         if needed:
@@ -159,7 +162,7 @@ class _RowUpdate:
         self.old = {name: value for name, value in returned.items() if name not in execution.query.assigned}
         self.needed: list[Value] = []
         self.opaque = ""
-        """An expression that cannot be followed back to the old row."""
+        """An expression that cannot be inverted to find the old row."""
 
     def writes(self) -> list[Any]:
         table, assigned = self.table, self.execution.query.assigned
@@ -200,9 +203,12 @@ class _RowUpdate:
         return self._from(term.column, line)
 
     def _from(self, source: str, line: Line) -> Any:
-        """The value that is computed from an old cell. The key, the result or a test such as `v = 10` may show that."""
-        table, places = self.table, self.execution.query.where.listed.get(source, ())
-        tested = {source: self.execution.constants[places[0]]} if len(places) == 1 else {}
+        """Apply `line` to the old value of column `source`, or return a `Computed` placeholder if that is not known.
+
+        The old value may be known from the key, the result, or a condition such as `v = 10`.
+        """
+        table, indices = self.table, self.execution.query.where.listed.get(source, ())
+        tested = {source: self.execution.constants[indices[0]]} if len(indices) == 1 else {}
         old = (tested | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
         if old is not None and float not in map(type, (old, line.factor, line.term)):
             if (new := line.after(old)) is None:

@@ -1,4 +1,4 @@
-"""Finds texts that the checker tells apart, but that the engine may take for equal, such as 'Ann' and 'ann'."""
+"""Detects strings that the checker distinguishes, but the engine may treat as equal, such as 'Ann' and 'ann'."""
 
 import re
 import unicodedata
@@ -15,22 +15,22 @@ _INEXACT: Final = re.compile(r"(?i)\bcitext\b|collat(?:e|ion\w*)\b(?!\W*(?:to\W+
 
 
 def has_collation(statements: Sequence[Statement]) -> bool:
-    """Whether the setup names a collation that may take different texts for equal."""
+    """Return whether the setup names a collation under which different strings may be equal."""
     return any(_INEXACT.search(each.text) for each in statements if each.kind in (SETTING, RESET))
 
 
 def require_exact_comparisons(executions: Sequence[Execution], blame: ErrorLocation, *, is_collated: bool) -> None:
-    """Raises HistoryError for a condition whose text differs from a written one only in case, accents or padding.
+    """Raise HistoryError for a condition whose string differs from a written one only in case, accents or padding.
 
-    Without a collation in the log, the engine may still have one, as MariaDB does by default. That shows only if a
-    statement finds rows by a text that nobody wrote.
+    The engine may use such a collation even if the log names none, as MariaDB does by default. That is detected only if
+    a statement finds rows by a string that was never written.
     """
     compared = [
         (each, name, text)
         for each in executions
         if is_collated or each.rows or each.answer.count
-        for place, name in each.query.where.compared.items()
-        if isinstance(text := each.constants[place], str)
+        for index, name in each.query.where.compared.items()
+        if isinstance(text := each.constants[index], str)
     ]
     spellings: dict[tuple[str, str], set[str]] = {}
     if compared:

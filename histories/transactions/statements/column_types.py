@@ -1,4 +1,4 @@
-"""The values of a column have one type, although SQL and drivers spell them in several ways."""
+"""Normalizes the values of a column to one type, because SQL and drivers spell them in several ways."""
 
 import math
 import re
@@ -22,9 +22,9 @@ _DECIMAL: Final = r"(?:Decimal\(')?([+-]?(?:\d{1,40}\.?\d{0,40}|\.\d{1,40})(?:[e
 
 
 def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Value], Value] | None:
-    """The function that gives the values of one column one type; None if they have it.
+    """Return a function that converts a column's values to one type, or None if no conversion is needed.
 
-    SQL compares '1' and 1.0 with 1, and some drivers give every value as a text.
+    SQL treats '1' and 1.0 as equal to 1, and some drivers return every value as a string.
     """
     types = {type(each) for each in values if each != NULL}
     if str in types and (kind == NUMBER or any(type(each) is str and each.startswith("Decimal('") for each in values)):
@@ -36,7 +36,7 @@ def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Va
 
 
 def as_number(value: Value) -> Value:
-    """The number that a text spells, and an integer if it is whole. Any other value stays."""
+    """Convert a numeric string to a number, and a whole number to an integer. Return other values unchanged."""
     if isinstance(value, str) and re.fullmatch(r"-?(?:0|[1-9][0-9]{0,39})(?:\.[0-9]{1,40})?", value):
         whole, _, fraction = value.partition(".")
         return as_number(float(value)) if fraction.strip("0") else int(whole)
@@ -45,12 +45,12 @@ def as_number(value: Value) -> Value:
 
 def as_decimal(value: Value) -> Value:
     """The same as `as_number`, also for `1E+2`, `007` and `Decimal('1.50')`."""
-    found = re.fullmatch(_DECIMAL, value) if isinstance(value, str) else None
-    return as_number(f"{Decimal(found[1]):f}" if found else value)
+    match = re.fullmatch(_DECIMAL, value) if isinstance(value, str) else None
+    return as_number(f"{Decimal(match[1]):f}" if match else value)
 
 
 def require_digits(column: str, values: Collection[Value]) -> None:
-    """Raises HistoryError for two decimals that differ only in digits which a float does not have."""
+    """Raise HistoryError if two different decimals become equal as floats."""
     texts = {*map(str, values)} if any(type(each) is str and len(each) > 15 for each in values) else ()
     exact = {Decimal(found[1]) for each in texts if (found := re.fullmatch(_DECIMAL, each))}
     if len({as_number(f"{each:f}") for each in exact}) < len(exact):
@@ -58,9 +58,9 @@ def require_digits(column: str, values: Collection[Value]) -> None:
 
 
 def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Value], *, is_ordered: bool) -> bool:
-    """Whether a column has values of another type than it declares, so that engines compare them differently.
+    """Return whether a column has values that contradict its declared type, which engines compare differently.
 
-    SQLite holds that '10' < 9 in a column of texts, and keeps a 2 or the text 'true' in one of truths.
+    In SQLite, '10' < 9 in a text column, and a boolean column can hold 2 or the string 'true'.
     """
     if kind == TRUTH:
         has_texts = any(type(each) is str and each.isalpha() for each in {*given} & {*returned})
@@ -74,7 +74,7 @@ def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Va
 
 
 def undeclared_kind(column: str, given: Collection[Value], returned: Collection[Value]) -> str | None:
-    """`NUMBER` if the engine returns `100.00` where it was given `100`. Raises HistoryError if it may do so."""
+    """Return `NUMBER` if the engine returns `100.00` for a written `100`. Raises HistoryError if this is ambiguous."""
     given, returned = {*given} - {NULL}, {*returned} - {NULL}
     are_fixed = all(isinstance(each, str) and re.fullmatch(r"-?\d+\.\d+", each) for each in returned)
     if not are_fixed or len({len(str(each).partition(".")[2]) for each in returned}) != 1:
@@ -91,7 +91,7 @@ def undeclared_kind(column: str, given: Collection[Value], returned: Collection[
 
 
 def is_printed_object(value: Value) -> bool:
-    """Whether a text is how Python prints an object, as `Jsonb({})` is. The engine has got something else."""
+    """Return whether the string is a Python repr such as `Jsonb({})`, and so not the value that the engine received."""
     return (
         isinstance(value, str) and re.fullmatch(r"(?s)[A-Za-z][\w.]+\(.*\)|<\S+ .*>|b'.*'|\{'.*\}", value) is not None
     )
@@ -103,7 +103,7 @@ def is_structured(value: Value) -> bool:
 
 
 def loosely(value: Value) -> Value:
-    """A form that stays when an engine stores a value. It may round a fraction, pad a text, or move a time's zone."""
+    """Return a coarse form of the value that is unaffected by an engine's rounding, padding or time zone conversion."""
     if isinstance(value, str):
         return "a time" if re.match(r"\d{4}-\d\d-\d\d|\d\d:\d\d", value) else re.sub(r"[\s%-]", "", value.lower())
     return "a fraction" if isinstance(value, float) else value
@@ -117,7 +117,7 @@ def stored_forms(value: Value) -> tuple[Value, ...]:
 
 
 def ascends(cells: Sequence[Any]) -> bool:
-    """Whether the values are sorted. Texts may be sorted as such, without case, or as numbers."""
+    """Return whether the non-null values are sorted. Strings may be sorted exactly, without case, or numerically."""
     cells = [each for each in cells if each != NULL]
     forms: list[Sequence[Any]] = [[*map(as_number, cells)]]
     if str in map(type, cells):

@@ -1,8 +1,8 @@
-"""Finds the values of updates such as `set v = v + 1`, if the log lacks the rows of `returning`.
+"""Determines the values of updates such as `set v = v + 1` when the log has no `returning` rows.
 
-The old value is certain if the transaction wrote it, or reads the new one, or if the cell has had no other. Otherwise
-it is guessed: under row locks, an update finds the value of the last committed write that was answered before it. The
-checker judges the guess like a recorded read. So a valid verdict has its proof, but an invalid one is only a question.
+The old value is certain if the transaction wrote it or reads the new one back, or if the cell had only one value.
+Otherwise it is guessed: under row locks, an update sees the last committed write that completed before it. The checker
+treats the guess as a recorded read, so a valid verdict is sound, but an invalid one is reported as an ambiguity.
 """
 
 from collections import Counter, defaultdict
@@ -22,31 +22,31 @@ from .table import PRESENT
 
 
 class Computed(Struct, frozen=True):
-    """Stands for a written value that is computed from the old value of a register."""
+    """A placeholder for a written value that is computed from the old value of the register `source`."""
 
     source: Value
     line: Line
 
 
 OLD: Final = Computed(None, Line())
-"""Stands for that old value, in a read before the write."""
+"""A placeholder for that old value, in the read that precedes the write."""
 
 
 def settle(transactions: Sequence[Transaction], draft: MappingBuilder) -> None:
-    """Put values in the place of all stand-ins."""
+    """Replace all `Computed` placeholders with values."""
     if not any(step[2] is OLD for each in transactions for statement in each.statements for step in statement.steps):
         return
-    done = [(each, place) for each in transactions for place, s in enumerate(each.statements) if s.steps]
-    done.sort(key=lambda each: _answered(each[0].statements[each[1]]))
-    cells = _Cells([transaction.statements[place] for transaction, place in done])
-    for transaction, place in done:
-        cells.follow(transaction, place)
+    ordered = [(each, index) for each in transactions for index, s in enumerate(each.statements) if s.steps]
+    ordered.sort(key=lambda each: _answered(each[0].statements[each[1]]))
+    cells = _Cells([transaction.statements[index] for transaction, index in ordered])
+    for transaction, index in ordered:
+        cells.follow(transaction, index)
     if cells.has_guessed:
         COMPUTED_IN_ORDER.ask(draft)
 
 
 class _Cells:
-    """The values of the registers, while the statements are followed in the order of their answers."""
+    """Tracks register values while the statements are replayed in completion order."""
 
     def __init__(self, statements: Sequence[Statement]) -> None:
         self.latest: dict[Value, Value] = {}
@@ -58,10 +58,10 @@ class _Cells:
             if f == WRITE:
                 self.writes[register] += 1
                 if not isinstance(value, Computed):
-                    self.latest.setdefault(register, value)  # the answer to an insert may come late
+                    self.latest.setdefault(register, value)  # The response to an insert may arrive late.
 
     def follow(self, transaction: Transaction, place: int) -> None:
-        """Give a statement its values, and note its writes."""
+        """Resolve the placeholders of the transaction's statement at index `place`, and record its writes."""
         statement, own = transaction.statements[place], self.own[id(transaction)]
         old: dict[Value, Value] = {}
         steps = []
@@ -82,15 +82,15 @@ class _Cells:
             steps.append((f, register, value))
         statement.steps = tuple(steps)
 
-    def _old(self, transaction: Transaction, place: int, register: Value) -> tuple[Value, bool]:
-        """The value that a statement has found in a register, and whether that is certain."""
-        own, steps = self.own[id(transaction)], transaction.statements[place].steps
+    def _old(self, transaction: Transaction, index: int, register: Value) -> tuple[Value, bool]:
+        """Return the value that a statement saw in a register, and whether it is certain."""
+        own, steps = self.own[id(transaction)], transaction.statements[index].steps
         writes = [(on, value.line) for f, on, value in steps if f == WRITE and _is_from(value, register)]
         is_exact = all(type(line.factor) is type(line.term) is int for _, line in writes)
         if register in own:
             return own[register], is_exact and type(own[register]) is not float
         for target, line in writes:
-            if (old := line.before(_read_back(transaction.statements[place + 1 :], target))) is not None:
+            if (old := line.before(_read_back(transaction.statements[index + 1 :], target))) is not None:
                 return old, True
         old = self.latest.get(register)
         others = self.writes[register] - sum(target == register for target, _ in writes)

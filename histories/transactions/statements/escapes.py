@@ -1,4 +1,4 @@
-r"""Rewrites the texts in statements as standard SQL spells them: MySQL's `'it\'s'` becomes `'it''s'`."""
+r"""Rewrites string literals in standard SQL syntax: MySQL's `'it\'s'` becomes `'it''s'`."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -11,12 +11,12 @@ from .responses import decoded
 from .statement import Statement
 
 _TEXT: Final = re.compile(r"--[^\n]*|/\*.*?\*/|(?P<prefix>\b[eE])?(?P<text>'(?:[^'\\]|''|\\.)*')", re.DOTALL)
-"""A comment, or a text in which a backslash escapes. In PostgreSQL, the prefix says so."""
+"""Matches a comment, or a string with backslash escapes. PostgreSQL marks such strings with the prefix `E`."""
 _ESCAPED: Final = {"0": "\0", "b": "\b", "n": "\n", "r": "\r", "t": "\t", "Z": "\x1a", "%": r"\%", "_": r"\_"}
 
 
 def undo_escapes(statements: Sequence[Statement], draft: MappingBuilder) -> None:
-    """Change the statements whose texts have backslashes, if these are escapes."""
+    """Rewrite the statements' literals in place, if their backslashes are escapes."""
     escaped = [each for each in statements if "\\" in each.text]
     found = (text for each in escaped for text in _TEXT.finditer(each.text))
     doubtful = {each["text"] for each in found if "\\" in (each["text"] or "") and not each["prefix"]}
@@ -30,15 +30,15 @@ def undo_escapes(statements: Sequence[Statement], draft: MappingBuilder) -> None
 
 
 def _are_escapes(literals: set[str], statements: Sequence[Statement], draft: MappingBuilder) -> bool:
-    """A log does not name its engine. But its results may show how it stored these literals."""
-    if (given := BACKSLASH_ESCAPES.given(draft)) is not None:
-        return given
+    """Return whether backslashes are escapes. The log does not name its engine, but its results may show this."""
+    if (user_choice := BACKSLASH_ESCAPES.given(draft)) is not None:
+        return user_choice
     results = (
         each.response.get(f) for each in statements if each.response for f in draft.having("rows", "output", "value")
     )
     returned = {text for result in results for text in _texts(decoded(result))}
-    as_escapes, as_they_are = {*map(_unescaped, literals)}, {*map(constant_of, literals)}
-    shows_escapes, shows_none = bool(returned & (as_escapes - as_they_are)), bool(returned & (as_they_are - as_escapes))
+    as_escapes, verbatim = {*map(_unescaped, literals)}, {*map(constant_of, literals)}
+    shows_escapes, shows_none = bool(returned & (as_escapes - verbatim)), bool(returned & (verbatim - as_escapes))
     ends_in_a_text = any("\\'" in each.text and each.text.count("'") % 2 for each in statements)
     if shows_escapes == shows_none and not ends_in_a_text:
         return BACKSLASH_ESCAPES.ask(draft)

@@ -1,4 +1,4 @@
-"""One execution of a query: with its constants, its table and its answer."""
+"""One execution of a query, with its constants, table and result."""
 
 from collections.abc import Iterator
 from functools import lru_cache
@@ -29,14 +29,14 @@ class Execution(Struct, gc=False):
     """The key of a statement whose whole condition is `id = 1`."""
 
     def test(self, column: str, name: str = "value") -> str:
-        """The condition on one column, as a predicate of scans in which the column has this name."""
+        """Return the condition on one column as a scan predicate, in which the column is called `name`."""
         template = self.query.where.tests.get(column)
         return template.format(*map(literal_of, self.constants), column=name) if template else ""
 
     def opaque(self) -> str:
         """The part of the condition that is not evaluated."""
         where = self.query.where
-        pairs = ([self.constants[place] for place in places] for places in where.constant)
+        pairs = ([self.constants[index] for index in indices] for indices in where.constant)
         is_true = all(each[0] == (each[1] if each[1:] else True) for each in pairs)
         return where.opaque or ("" if is_true else "(false)")
 
@@ -45,23 +45,23 @@ class Execution(Struct, gc=False):
         listed, constants = self.query.where.listed, self.constants
         if not all(map(listed.__contains__, self.table.key)):
             return None
-        return [*dict.fromkeys(product(*([constants[place] for place in listed[name]] for name in self.table.key)))]
+        return [*dict.fromkeys(product(*([constants[index] for index in listed[name]] for name in self.table.key)))]
 
     def value_of(self, term: Term, column: str) -> Value:
-        """The value that the statement writes to a column; None if it is no constant."""
+        """Return the value that the statement writes to a column, or None if it is not a constant."""
         if type(term) is int:
             return self.constants[term]
         return self.table.defaults.get(column) if term is DEFAULT else None
 
     def assigned(self) -> Row:
-        """The cells that an update writes, with None for those that are no constants."""
+        """Return the cells that an update writes, with None for values that are not constants."""
         return {name: self.value_of(term, name) for name, term in self.query.assigned.items()}
 
     def inserted(self) -> Iterator[Row]:
         """The rows of an insert, with None for the cells that neither it nor its result shows. Raises HistoryError."""
         table, returned = self.table, self.rows or []
         names, by_key = self.query.named or table.columns, {table.key_of(row): row for row in returned}
-        for place, terms in enumerate(self.query.inserted):
+        for index, terms in enumerate(self.query.inserted):
             if len(terms) > len(names):
                 raise HistoryError(f"this insert has {len(terms)} values for {len(names)} columns")
             row = {name: table.defaults.get(name) for name in table.columns}
@@ -70,8 +70,8 @@ class Execution(Struct, gc=False):
                 row |= {name: None for name in table.key if row[name] == NULL}
             if returned:
                 key = table.key_of(row)
-                shown = by_key.get(key, {}) if key and None not in by_key else returned[place % len(returned)]
-                row |= {name: value for name, value in shown.items() if row[name] is None}
+                returned_row = by_key.get(key, {}) if key and None not in by_key else returned[index % len(returned)]
+                row |= {name: value for name, value in returned_row.items() if row[name] is None}
             yield row
 
 

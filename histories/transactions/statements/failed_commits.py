@@ -1,7 +1,7 @@
-"""Finds the failed commits after which their transaction goes on.
+"""Finds failed commits that leave their transaction open.
 
-SQLite keeps a transaction open if it refuses the commit with `database is locked`. Some drivers then roll back by
-themselves, which the log does not show.
+SQLite keeps a transaction open if it rejects the commit with `database is locked`. Some drivers then roll back
+automatically, which the log does not show.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 
 
 def commits_that_end_nothing(statements: Sequence[Statement], draft: MappingBuilder) -> set[int]:
-    """The identities of the failed commits that leave their transaction open."""
+    """Return the `id()` of each failed commit that leaves its transaction open."""
     sequels: list[list[Statement]] = []  # each failed commit, and its session's statements up to a begin or an end
     growing: dict[Value, list[Statement]] = {}
     for each in statements:
@@ -38,5 +38,5 @@ def _goes_on(commit: Statement, sequel: Sequence[Statement], draft: MappingBuild
     if sequel[0].kind in ENDS or rollback_scope(commit.error or "") != "statement":
         return False
     only_reads = all(step[0] in QUERIES for each in sequel for step in each.steps)
-    is_shown = has_begins if sequel[-1].kind in ENDS else only_reads
-    return is_shown or commit.txn is not None or not ERRORS_ABORT.ask(draft)
+    is_evident = has_begins if sequel[-1].kind in ENDS else only_reads
+    return is_evident or commit.txn is not None or not ERRORS_ABORT.ask(draft)

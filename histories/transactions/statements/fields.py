@@ -21,7 +21,7 @@ from .statement import READ, SETTING, STEPS, WRITE, Statement
 
 _OF_STATEMENTS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
 _OTHERS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
-"""A field gets the first meaning that fits it. Those of times come between these two groups."""
+"""A field gets the first meaning that fits it. Time fields are assigned between these two groups."""
 _OF_SEVERAL: Final = ("rows", "outcome", "error", "output")
 """The meanings that several fields may have, such as `rows` and `rowcount`."""
 
@@ -50,13 +50,13 @@ def kind_of(name: object, options: Options) -> str | None:
 
 def is_left_out(name: str, options: Options) -> bool:
     """Whether the user has said `--f NAME=none`, with the whole statement or with its first words."""
-    return any(begins_with(name, start) for (flag, start), meant in options.items() if (flag, meant) == ("f", "none"))
+    return any(begins_with(name, start) for (flag, start), kind in options.items() if (flag, kind) == ("f", "none"))
 
 
 def is_select_without_table(statement: Statement, options: Options) -> bool:
     """Whether a statement is like `select 1`, and is not left out."""
-    is_so = statement.kind == SETTING and re.match(r"(?i)\s*(?:select|do)\b", sql.without_comments(statement.text))
-    return bool(is_so) and not is_left_out(statement.text, options)
+    is_select = statement.kind == SETTING and re.match(r"(?i)\s*(?:select|do)\b", sql.without_comments(statement.text))
+    return bool(is_select) and not is_left_out(statement.text, options)
 
 
 def begins_with(text: str, start: str) -> bool:
@@ -64,7 +64,7 @@ def begins_with(text: str, start: str) -> bool:
 
 
 def draft_of(log: Log, options: Options) -> MappingBuilder:
-    """A reading with the fields that have each meaning. Raises HistoryError for options that do not fit the log."""
+    """Infer the log's field mapping. Raises HistoryError for options that do not fit the log."""
     draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
     take_options(draft, log.table)
     _give(log, draft, _OF_STATEMENTS)
@@ -75,7 +75,7 @@ def draft_of(log: Log, options: Options) -> MappingBuilder:
 
 
 def first_draft(log: Log, options: Options) -> MappingBuilder:
-    """A reading of the first records, with only the fields of the statement and of its transaction."""
+    """Map only the statement and transaction id fields, from the first records."""
     draft = MappingBuilder(options, FieldMapping(records=len(log.records)))
     draft.fields = {each: (options["fields", each],) for each in ("txn", "f") if options.get(("fields", each))}
     draft.fields["none"] = tuple(name for flag, name in options if flag == "none")
@@ -89,7 +89,7 @@ def is_sql(log: Log, draft: MappingBuilder) -> bool:
 
 
 def is_only_sql(log: Log, draft: MappingBuilder) -> bool:
-    """Whether no field names an operation beside the SQL. If one does, the SQL may only say how that was done."""
+    """Return whether the log has SQL and no separate operation name. With a name, the SQL may be only a detail."""
     names = (name for field in draft.free(named("f", log.names)) for name in _first_values(log, field))
     return is_sql(log, draft) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
@@ -121,12 +121,12 @@ def _find_times(log: Log, draft: MappingBuilder) -> None:
 
 
 def _has_invocations(log: Log, draft: MappingBuilder, field: str) -> bool:
-    """Whether a field has a word such as `invoke`. In one that has `begin` and `select`, that is none."""
+    """Return whether the field has event types such as `invoke`. Alongside `select`, `begin` is a statement instead."""
     return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
 
 
 def _candidates(log: Log, draft: MappingBuilder, meaning: str) -> list[str]:
-    """The fields whose names suggest the meaning, the likeliest first. SQL is known in a field of any name."""
+    """Return the fields whose names suggest the meaning, most likely first. SQL is recognized under any name."""
     names = OF_STATEMENTS.get(meaning, frozenset())
     if meaning in OF_SQL and is_sql(log, draft):
         names |= OF_SQL[meaning]
@@ -150,8 +150,8 @@ def _has_outcomes_of_reads(log: Log, draft: MappingBuilder, field: str) -> bool:
         return False
     if not all(type(each) in (str, bool) and known_meaning(each) for each in log.values(field)):
         return False
-    answered = (record for record in log.records if record.get(field) is not None)
-    return any(kind_of(each.get(f), draft.options) in (READ, SCAN) for each in answered for f in draft.having("f"))
+    with_value = (record for record in log.records if record.get(field) is not None)
+    return any(kind_of(each.get(f), draft.options) in (READ, SCAN) for each in with_value for f in draft.having("f"))
 
 
 def _first_values(log: Log, field: str) -> Iterator[Any]:

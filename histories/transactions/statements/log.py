@@ -1,4 +1,4 @@
-"""The records of a log of statements, with flat fields."""
+"""Reads the records of a statement log, and flattens their fields."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -26,7 +26,7 @@ from .statement import STEPS
 
 
 class Log(Struct, frozen=True, dict=True):
-    """The records of a file, and the line on which each begins. `names` are those of all fields."""
+    """A file's records, the line on which each starts, and the names of all fields."""
 
     path: str
     records: Sequence[Record]
@@ -40,7 +40,7 @@ class Log(Struct, frozen=True, dict=True):
 
     @cached_property
     def table(self) -> Table:
-        """The records for the general reader. It needs no rows and no parameters, which would take long to convert."""
+        """The records as a `Table`. Result rows and parameters are omitted, because they are slow to convert."""
         table = Table(Source(self.path, b""), ())
         table.lines = [*self.lines]
         for name in self.names:
@@ -52,7 +52,7 @@ class Log(Struct, frozen=True, dict=True):
 
 
 def first_records(data: bytes) -> Log:
-    """The beginning of a log. It has no records if the file is something else."""
+    """Read the first records of a log. The result is empty if the data cannot be parsed."""
     text = data[:SIZE].decode(errors="ignore").encode()
     records: list[Record] = []
     with suppress(HistoryError, RecursionError):
@@ -65,7 +65,7 @@ def first_records(data: bytes) -> Log:
 
 
 def whole(path: str, data: bytes, first: Log) -> Log:
-    """All records of the log that begins with these. Raises HistoryError."""
+    """Read the whole log, given its `first` records. Raises HistoryError."""
     source = Records(path, data)
     is_plain = is_edn(data) or _has_sql(first.records)  # the general reader would take `id = 1` for a field
     records, lines = [], []
@@ -91,7 +91,7 @@ def _as_written(source: Records) -> Iterator[Record]:
 
 
 def _maps_of_edn(source: Records) -> Iterator[Record]:
-    """The maps in a text of EDN. Their numbers stand in for those of lines."""
+    """Yield the maps of an EDN file, using their ordinal numbers as line numbers."""
     forms = edn.read(source.path, 1, source.text())
     maps = (each for form in forms for each in (form if isinstance(form, list | tuple) else (form,)))
     for source.number, form in enumerate(maps, 1):
@@ -107,7 +107,7 @@ def _as_json(form: Any) -> Any:
 
 
 def _flat(record: Record) -> Record:
-    """The record with a field for each inner one, such as `result.rowCount`. Rows and parameters stay whole."""
+    """Flatten nested fields to names such as `result.rowCount`. Rows and parameters stay whole."""
     record = _with_error_texts(record)
     inner = {name: value for name, value in record.items() if type(value) is dict and not _is_data(str(name), value)}
     others = {name: value for name, value in record.items() if name not in inner}
@@ -115,7 +115,7 @@ def _flat(record: Record) -> Record:
 
 
 def _with_error_texts(record: Record) -> Record:
-    """The record with a text for each error that is an object. One with only nulls in it is no error."""
+    """Convert error objects to strings. An object with only empty values is not an error."""
 
     def converted(name: str, value: Record) -> Any:
         if "error" in candidate_meanings(name):
@@ -127,8 +127,8 @@ def _with_error_texts(record: Record) -> Record:
 
 def _is_data(name: str, value: Record) -> bool:
     is_named = stem(name) in LISTS | OF_STATEMENTS["rows"] | OF_STATEMENTS["input"]
-    is_answer = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
+    is_result = not candidate_meanings(name).keys().isdisjoint(("value", "output"))
     has_fields = any(
         stem(str(each)) in OF_STATEMENTS["rows"] or "error" in candidate_meanings(str(each)) for each in value
     )
-    return (is_named or is_answer) and not has_fields
+    return (is_named or is_result) and not has_fields

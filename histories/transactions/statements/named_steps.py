@@ -1,4 +1,4 @@
-"""Converts statements with a name, such as `read` or `scan`, and with fields for key and value, to steps."""
+"""Converts non-SQL statements, with a name such as `read` or `scan` and key and value fields, to steps."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -20,11 +20,11 @@ from .statement import READ, STEPS, WRITE, ErrorLocation, Statement
 
 
 def add_steps(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> None:
-    """Give each statement its outcome and its steps. Raises HistoryError for one that does not show what was done."""
+    """Set each statement's outcome and steps. Raises HistoryError if its effect cannot be determined."""
     reader = _Reader(statements, draft)
-    with ErrorLocation(path) as blame:
-        for blame.statement in statements:
-            reader.read(blame.statement)
+    with ErrorLocation(path) as location:
+        for location.statement in statements:
+            reader.read(location.statement)
     reader.answers.ask()
     _decode_numbers(statements, reader.written, draft)
 
@@ -37,20 +37,20 @@ class _Reader:
         self.has_tables = len({self._cell(each, "table") for each in statements} - {None}) > 1
         deletes = (each.response or {} for each in statements if each.kind == DELETE)
         self.deletes_tell = any(record.get(field) is False for record in deletes for field in self.answers.results)
-        """Whether a delete that answers true has found its row, since others answer false."""
+        """Whether a delete that returns true found its row, because others return false."""
         outputs = (self._cell(each, "output") for each in statements if each.kind == WRITE)
         self.writes_count = any(type(each) is int and each == 1 for each in outputs)
-        """Whether a write that answers 0 has changed no row, since others answer 1. Else 0 is a code for success."""
+        """Whether a write that returns 0 changed no row, because others return 1. Otherwise, 0 means success."""
 
     def read(self, statement: Statement) -> None:
         """Set the outcome and the steps of a statement."""
-        answer = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
+        response = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
         if is_select_without_table(statement, self.draft.options):  # or a name such as `select for update`
             raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
         is_query = statement.kind in (READ, SCAN)
-        steps = [self._query(statement, answer)] if is_query else [*self._change(statement, answer)]
+        steps = [self._query(statement, response)] if is_query else [*self._change(statement, response)]
         if self.has_tables:
             if any(f == SCAN for f, _, _ in steps):
                 raise HistoryError("scans support only one table: include the table name in keys and bounds")
@@ -83,11 +83,11 @@ class _Reader:
             raise HistoryError(f"this {statement.text} has a predicate: {advice}")
         return key
 
-    def _query(self, statement: Statement, answer: StatementResult) -> Any:
+    def _query(self, statement: Statement, response: StatementResult) -> Any:
         if not self.draft.having("output", "value", "rows"):
             raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
-        result = None if self._cell(statement, "found") is False else value_of(answer.result)
-        if answer.count and result is None:
+        result = None if self._cell(statement, "found") is False else value_of(response.result)
+        if response.count and result is None:
             raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
         has_range = any(self._cell(statement, meaning) is not None for meaning in ("low", "high", "where"))
         if statement.kind == SCAN or (has_range and self._cell(statement, "key") is None):
@@ -106,15 +106,15 @@ class _Reader:
         bounds = key if isinstance(key, tuple) else (key if low is None else low, high)
         return (*bounds, where) if where else bounds
 
-    def _change(self, statement: Statement, answer: StatementResult) -> Iterator[Any]:
+    def _change(self, statement: Statement, response: StatementResult) -> Iterator[Any]:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
         kind, key = statement.kind, self._key(statement)
         if kind != DELETE and not self.draft.having("input", "value"):
             raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
-        if kind == DELETE and answer.result:
+        if kind == DELETE and response.result:
             raise HistoryError("this delete has a result: record the value that it returned as a read before it")
-        count = self._count(statement, answer)
+        count = self._count(statement, response)
         needs_row = kind == DELETE or "update" in stems(statement.text)
         if kind == WRITE and self._needs_absence(statement.text):
             is_duplicate = statement.outcome == "fail" and re.search(DUPLICATE, statement.error or "")
@@ -129,22 +129,22 @@ class _Reader:
         if count != 0:
             yield kind, key, value
 
-    def _count(self, statement: Statement, answer: StatementResult) -> int | None:
+    def _count(self, statement: Statement, response: StatementResult) -> int | None:
         """The number of rows that a change has found or made; None if the log does not say."""
         if statement.outcome != "ok":
             return None
         if statement.kind == DELETE:
-            return 1 if answer.count is None and self.deletes_tell else answer.count
+            return 1 if response.count is None and self.deletes_tell else response.count
         is_code = not self.writes_count and self._cell(statement, "output") == 0
-        return None if is_code and self._cell(statement, "rows") is None else answer.count
+        return None if is_code and self._cell(statement, "rows") is None else response.count
 
     def _needs_absence(self, name: str) -> bool:
         """Whether a write of this name succeeds only if there is no row. An `insert` of a map replaces the row."""
-        meant = operation(self.draft.options.get(("f", name), name))
-        if meant == "insert":
+        kind = operation(self.draft.options.get(("f", name), name))
+        if kind == "insert":
             choices = {"it replaces a row": {("f", name): "write"}, "it needs a new key": {("f", name): "create"}}
             self.draft.ask(f"what `{name}` does if its key has a row", choices)
-        return meant == "create"
+        return kind == "create"
 
 
 def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft: MappingBuilder) -> None:

@@ -1,4 +1,4 @@
-"""Makes the operations of a history from the transactions of a log."""
+"""Converts the transactions of a log to the operations of a history."""
 
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
@@ -25,7 +25,7 @@ class _Part(Struct, frozen=True, gc=False):
     steps: tuple[Any, ...]
     outcome: Outcome
     is_apart: bool = False
-    """Whether it stands outside of the order of its session, because it overlaps with another part."""
+    """Whether it is excluded from session order, because it overlaps another part."""
 
     @property
     def call(self) -> int:
@@ -47,23 +47,23 @@ def operations_of(
     if parts and parts[0].statements[0].call is not None:
         events, _ = in_time_order(processes, calls, ends)
     else:
-        events = [event for place in range(len(parts)) for event in (place, ~place)]
-    position = {event: place for place, event in enumerate(events)}
+        events = [event for rank in range(len(parts)) for event in (rank, ~rank)]
+    position = {event: rank for rank, event in enumerate(events)}
     operations = []
-    for index, at in enumerate(event for event in events if event >= 0):
-        part = parts[at]
+    for index, part_index in enumerate(event for event in events if event >= 0):
+        part = parts[part_index]
         has_reads = part.outcome == "info" and any(step[0] in QUERIES for step in part.steps)
         operation = Operation(
             index=index,
-            process=processes[at],
+            process=processes[part_index],
             f="txn",
             input=request_of(part.steps),
             output=part.steps if part.outcome == "ok" or has_reads else None,
             outcome=part.outcome,
-            call=position[at],
-            return_=None if ends[at] is None else position[~at],
-            invoked=calls[at],
-            completed=ends[at],
+            call=position[part_index],
+            return_=None if ends[part_index] is None else position[~part_index],
+            invoked=calls[part_index],
+            completed=ends[part_index],
             error=next((each.error for each in part.statements if each.error is not None), None),
         )
         operations.append(operation)
@@ -71,7 +71,7 @@ def operations_of(
 
 
 def _drop_implied(transactions: Sequence[Transaction]) -> None:
-    """Drop each `exists` of a row that its transaction has read, and that nobody deletes. It costs the checker much."""
+    """Drop each `exists` of a row that its transaction has read and that is never deleted. These are slow to check."""
     deleted = {key for each in transactions for own in each.statements for f, key, _ in own.steps if f == DELETE}
     for transaction in transactions:
         read = set()
@@ -86,7 +86,7 @@ def _drop_implied(transactions: Sequence[Transaction]) -> None:
 
 
 def _parts(transaction: Transaction, draft: MappingBuilder) -> Iterator[_Part]:
-    """The operation of a transaction. If the reads of statements that did not commit count, these follow it."""
+    """Yield the transaction's operation. If uncommitted reads are checked, also yield them as read-only operations."""
     statements, outcome = transaction.statements, transaction.outcome
     steps = tuple(step for each in statements for step in _steps(each, outcome))
     done = [] if outcome == "ok" else [step for each in statements if each.outcome == "ok" for step in each.steps]
@@ -109,9 +109,9 @@ def _parts(transaction: Transaction, draft: MappingBuilder) -> Iterator[_Part]:
 
 
 def _has_seen_conflict(statements: Sequence[Statement]) -> bool:
-    """Whether the last step is a change that found no row, as in `update … where id = 1 and version = 4`.
+    """Return whether the last step is a change that found no row, as in `update … where id = 1 and version = 4`.
 
-    With optimistic locking, the client rolls back because its reads are out of date. So each counts by itself.
+    With optimistic locking, the client then rolls back because its reads are stale, so each is checked separately.
     """
     last = next((each for each in reversed(statements) if each.steps), None)
     return last is not None and last.kind in (WRITE, DELETE) and last.outcome == "ok" and _only_reads(last)
@@ -122,7 +122,7 @@ def _only_reads(statement: Statement) -> bool:
 
 
 def _steps(statement: Statement, outcome: Outcome) -> Sequence[Any]:
-    """The steps of a statement in a transaction with this outcome. A read without an answer has none."""
+    """Return a statement's steps, given its transaction's outcome. A read without a response has none."""
     if statement.outcome == "ok":
         return statement.steps
     changes = [step for step in statement.steps if step[0] not in QUERIES]

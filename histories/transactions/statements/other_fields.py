@@ -1,4 +1,4 @@
-"""Accounts for the fields without a meaning. Each may be a time, an outcome, or a part of its statement."""
+"""Examines the unmapped fields of a statement log. Each may be a time, an outcome, or part of the statement."""
 
 import re
 from collections import Counter
@@ -41,7 +41,7 @@ def account_for_others(log: Log, draft: MappingBuilder, statements: Sequence[Sta
         raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:
         _doubt_times(log, draft, others)
-    passed_over = []
+    ignored = []
     for field in others:
         values = log.values(field)
         if (stem(field) in QUALIFIERS or "expected" in candidate_meanings(field)) and values:
@@ -57,9 +57,9 @@ def account_for_others(log: Log, draft: MappingBuilder, statements: Sequence[Sta
         elif are_texts:
             draft.give("remark", field)
         elif not is_known:
-            passed_over.append(field)
+            ignored.append(field)
     draft.fields["none"] = (*draft.having("none"), *draft.free(others))
-    return [f"unknown fields were ignored: {', '.join(passed_over)}"] if passed_over else []
+    return [f"unknown fields were ignored: {', '.join(ignored)}"] if ignored else []
 
 
 def _doubt_times(log: Log, draft: MappingBuilder, fields: Sequence[str]) -> None:
@@ -130,7 +130,7 @@ def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
 
 
 def _may_group(field: str, statements: Sequence[Statement]) -> bool:
-    """Whether the field may be the id of a transaction: a session keeps each value for a while, and never returns."""
+    """Return whether the field may be a transaction id: each session uses a value for one consecutive run only."""
     if _is_harmless(field) or any(each.kind in (BEGIN, COMMIT) for each in statements):
         return False
     cells = [(str(each.session), option_token(_cell(each, field))) for each in statements]

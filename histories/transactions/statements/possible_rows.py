@@ -22,14 +22,14 @@ _Writers = dict[Value, list[Statement]]
 
 
 class PossibleRows:
-    """The writes to one table. They are collected only if somebody asks."""
+    """The writes to one table, indexed on first use."""
 
     def __init__(self, table: Table, executions: Sequence[Execution]) -> None:
         self.table, self.executions = table, executions
         self.results = cache(self._results)
 
     def found_by(self, execution: Execution, count: int) -> list[Key] | None:
-        """The keys of the rows that a statement has found so many of; None if they could be others."""
+        """Return the keys of the `count` rows that a statement matched, or None if they are not uniquely determined."""
         listed = execution.listed_keys()
         if listed is not None and len(listed) == count:
             return listed
@@ -37,12 +37,12 @@ class PossibleRows:
         return keys if len(keys) == count else None
 
     def with_keys(self, execution: Execution, rows: Sequence[Row]) -> list[tuple[Key, Row]]:
-        """The rows of a result, each with its key. Raises HistoryError if they lack keys, and could have several."""
-        found = [(key, row) for row in rows if (key := self.table.key_of(row)) is not None]
-        return found if len(found) == len(rows) else [*zip(self._keys_of(execution, rows), rows, strict=True)]
+        """Pair each result row with its key. Raises HistoryError if a missing key cannot be deduced."""
+        keyed_rows = [(key, row) for row in rows if (key := self.table.key_of(row)) is not None]
+        return keyed_rows if len(keyed_rows) == len(rows) else [*zip(self._keys_of(execution, rows), rows, strict=True)]
 
     def keys_for(self, execution: Execution) -> Iterator[Key]:
-        """The keys that a condition may match, of all that were inserted."""
+        """Yield the inserted keys that the condition may match."""
         listed, inserted = execution.listed_keys(), self._writes[0]
         tests = [*map(execution.test, self.table.key)]
         if listed is not None:
@@ -72,7 +72,7 @@ class PossibleRows:
         return {holds(test, value) for value, _ in self._values(key, column)}
 
     def _matching(self, execution: Execution) -> list[Key]:
-        """The keys whose rows may have met the condition. A write that began after the answer does not count."""
+        """Return the keys whose rows may have met the condition, ignoring writes that began after the response."""
         tests = {name: execution.test(name) for name in execution.query.where.tests if name not in self.table.key}
 
         def is_earlier(writers: Sequence[Statement]) -> bool:
@@ -98,7 +98,7 @@ class PossibleRows:
 
     @cached_property
     def _writes(self) -> tuple[dict[Key, list[Statement]], dict[tuple[Key | None, str], _Writers], dict[str, _Writers]]:
-        """The inserts of each key; the writers of each cell, under the key None if it is any; those of each column."""
+        """The inserts by key, the writers by (key, column) with None for an unknown key, and the writers by column."""
         inserts: dict[Key, list[Statement]] = {}
         cells: dict[tuple[Key | None, str], _Writers] = defaultdict(lambda: defaultdict(list))
         columns: dict[str, _Writers] = defaultdict(lambda: defaultdict(list))

@@ -1,4 +1,8 @@
-"""A parsed statement of SQL. It names each constant by its place, so statements of one shape share a query."""
+"""Parsed SQL statements.
+
+A query refers to each constant by its *place*, an index into `Execution.constants`. Statements that differ only in
+their constants therefore share one query.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,7 +19,7 @@ UPDATE: Final = "update"
 
 STAR: Final = "*"
 NULL_PLACE: Final = -1
-"""The place of null, which follows the constants of every statement."""
+"""The place of null, which is appended to every statement's constants."""
 
 
 class Formula(Struct, frozen=True):
@@ -27,7 +31,7 @@ class Formula(Struct, frozen=True):
     is_second: bool = False
 
     def line(self, constants: list[Value]) -> "Line | None":
-        """The formula with its constant; None if that is no number."""
+        """Return the formula as a linear function, or None if its constant is not a number."""
         operand: Any = 0 if self.operand is None else constants[self.operand]
         if type(operand) not in (int, float):
             return None
@@ -43,7 +47,10 @@ class Line(Struct, frozen=True):
     term: int | float = 0
 
     def after(self, old: Any) -> Value:
-        """The new value; None if it cannot be computed. Fractions are rounded, as decimal numbers need it."""
+        """Compute the new value, or return None if that is impossible.
+
+        Rounds to 9 digits, to match decimal arithmetic.
+        """
         if old == NULL or self == Line():
             return old  # type: ignore[no-any-return]
         if type(old) not in (int, float):
@@ -52,7 +59,7 @@ class Line(Struct, frozen=True):
         return int(new) if new % 1 == 0 else new
 
     def before(self, new: Any) -> Value:
-        """The old value; None unless it is certain, which it is not with fractions."""
+        """Invert the function. Return None if the old value is uncertain, as it is with floats."""
         if new == NULL or self == Line():
             return new  # type: ignore[no-any-return]
         if {type(new), type(self.factor), type(self.term)} != {int} or not self.factor:
@@ -71,7 +78,7 @@ class Opaque(Struct, frozen=True):
 DEFAULT: Final = Opaque("default")
 
 Term: TypeAlias = int | Formula | Opaque
-"""What a statement writes to a column. A number is the place of a constant."""
+"""The expression that a statement writes to a column. An integer is the place of a constant."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -89,10 +96,10 @@ class Where:
     """The constants of each part such as `true` or `1 = 1`."""
 
     def places_of(self, key: tuple[str, ...]) -> list[int] | None:
-        """The places of the constants if the whole condition is `id = 1`, for each column of the key; else None."""
+        """Return the key's constant places if the whole condition is one equality per key column, or None."""
         places = [self.listed.get(name, ()) for name in key]
-        is_so = self.tests.keys() == {*key} and all(len(each) == 1 for each in places)
-        return [each[0] for each in places] if is_so and not self.opaque and not self.constant else None
+        is_key_lookup = self.tests.keys() == {*key} and all(len(each) == 1 for each in places)
+        return [each[0] for each in places] if is_key_lookup and not self.opaque and not self.constant else None
 
 
 @dataclass(frozen=True, eq=False)
@@ -116,19 +123,19 @@ class Query:
     limit: int | None = None
     offset: int | None = None
     negated: tuple[int, ...] = ()
-    """The constants that have a minus before them."""
+    """The places of the constants with a unary minus."""
 
     @property
     def names(self) -> list[str]:
         """All columns that the statement names."""
         sources = (term.column for term in self.assigned.values() if isinstance(term, Formula))
-        found = (*self.named, *self.shown, *self.where.tests, *self.assigned, *sources)
-        return [name for name in dict.fromkeys(found) if name not in ("", STAR)]
+        columns = (*self.named, *self.shown, *self.where.tests, *self.assigned, *sources)
+        return [name for name in dict.fromkeys(columns) if name not in ("", STAR)]
 
 
 @dataclass(frozen=True)
 class Definition:
-    """What `create table` says."""
+    """A parsed `create table`."""
 
     table: str
     columns: tuple[str, ...]
@@ -137,12 +144,12 @@ class Definition:
     defaults: Mapping[str, Value]
     """The value of each column that an insert leaves out, if it is a constant."""
     generated: frozenset[str]
-    """The columns that the engine changes by itself."""
+    """The columns that the engine computes or updates automatically."""
     follows: frozenset[str]
     """The tables whose deletes change this one, as with `on delete cascade`."""
     types: Mapping[str, str]
     """The kind of each declared type: see `column_types.py`."""
     has_second_key: bool
-    """Whether something beside the key must be unique."""
+    """Whether there is a unique constraint other than the key."""
     spelling: str
-    """The name of the table with its capitals."""
+    """The table name in its original case."""

@@ -1,4 +1,4 @@
-"""The questions that only logs of statements raise. The user answers one with `--answers NAME=true` or `NAME=false`."""
+"""The ambiguities specific to statement logs. The user resolves one with `--answers NAME=true` or `NAME=false`."""
 
 from typing import Final
 
@@ -9,7 +9,7 @@ from ...formats.inference.draft import MappingBuilder
 
 
 class YesOrNo(Struct, frozen=True):
-    """A question with its two answers in words. A log is first read with the `usual` one."""
+    """A yes-or-no ambiguity, with a label for each choice. `usual` is the default."""
 
     name: str
     subject: str
@@ -17,28 +17,28 @@ class YesOrNo(Struct, frozen=True):
     no: str
     usual: bool
     only_excuses: bool = False
-    """Whether the other answer can only remove violations."""
+    """Whether the non-default choice can only remove violations."""
 
     def given(self, draft: MappingBuilder) -> bool | None:
-        """The answer of the user, if there is one."""
-        said = draft.options.get(("answers", self.name))
-        if said not in ("true", "false"):
+        """Record and return the user's choice, or return None if there is none."""
+        option = draft.options.get(("answers", self.name))
+        if option not in ("true", "false"):
             return None
         draft.used.add(self.name)
-        return self.settle(draft, answer=said == "true")
+        return self.settle(draft, answer=option == "true")
 
     def settle(self, draft: MappingBuilder, *, answer: bool) -> bool:
-        """Note an answer that is certain, so that the reading shows it."""
+        """Record a definite choice in the field mapping, and return it."""
         draft.outcomes.setdefault("", {})[self.name] = str(answer).lower()
         return answer
 
     def ask(self, draft: MappingBuilder) -> bool:
-        """The answer of the user. Without one it is the usual answer, and the draft notes the question."""
-        if (given := self.given(draft)) is not None:
-            return given
+        """Return the user's choice. Without one, record the ambiguity and return the default."""
+        if (user_choice := self.given(draft)) is not None:
+            return user_choice
         choices = [(self.yes, "true"), (self.no, "false")]
         ordered = choices if self.usual else choices[::-1]
-        options = {label: {("answers", self.name): answer} for label, answer in ordered}
+        options = {label: {("answers", self.name): value} for label, value in ordered}
         draft.questions.setdefault(self.subject, Ambiguity(self.subject, options, only_excuses=self.only_excuses))
         return self.usual
 

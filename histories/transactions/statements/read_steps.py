@@ -1,10 +1,10 @@
-"""The steps by which a statement finds some rows, and finds no others.
+"""Builds the steps which assert that a statement matched certain rows and no others.
 
     select * from t where v > 5        [[1, 10]]       scan "value > 5" [[1, 10]]
     select id from t where v > 5       [[1]]           exists 1 "value > 5", scan "value > 5 and key <> 1" []
 
-Where each cell is a register, a predicate of the checker can only look at one of them. So the conditions on the key
-are evaluated here, and each other row that could match gets a scan of the one cell that must have excluded it.
+If each cell is a register, a checker predicate can test only one cell. Key conditions are therefore evaluated here, and
+every other row that could match gets an empty scan of the one cell that must have excluded it.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -21,7 +21,7 @@ from .statement import READ
 from .table import PRESENT, Key, Row, Table
 
 MOST: Final = 2_000_000
-"""How many rows the conditions on one table may look at together, if each cell is a register."""
+"""The most rows that all conditions on one table may cover, if each cell is a register."""
 
 Found = Sequence[tuple[Key, Row]]
 """The rows that a statement has found, each with the cells that the log shows."""
@@ -55,7 +55,7 @@ class Reads:
         return [*steps, *self._of_others(execution, [key for key, _ in found], tests)]
 
     def _column(self, execution: Execution) -> str:
-        """The column whose register shows whether a row is there. All would do, but its own explains best."""
+        """Choose the column that represents a row's existence. Any works, but one that the query uses is clearest."""
         kept, query = self.table.kept, execution.query
         return kept[0] if len(kept) == 1 else next((n for n in (*query.assigned, *query.shown) if n in kept), kept[0])
 
@@ -67,7 +67,9 @@ class Reads:
         return steps or [(EXISTS, table.register(key, self._column(execution)), None)]
 
     def _malformed(self, execution: Execution, found: Found, tests: Mapping[str, str]) -> Any:
-        """A scan in which the checker finds the row that is there twice, or that fails the condition; or None."""
+        """If a row is duplicated or fails the condition, return a scan that shows this to the checker, and otherwise
+        None.
+        """
         table, seen = self.table, set[Key]()
         all_tests = {**tests, **{name: execution.test(name) for name in table.key}}
         for key, row in found:
@@ -80,13 +82,13 @@ class Reads:
             seen.add(key)
         return None
 
-    def _of_others(self, execution: Execution, found: Sequence[Key], tests: Mapping[str, str]) -> Iterator[Any]:
-        """The steps which say that no other row met the condition."""
-        table, listed, known = self.table, execution.listed_keys(), {*found}
+    def _of_others(self, execution: Execution, matched_keys: Sequence[Key], tests: Mapping[str, str]) -> Iterator[Any]:
+        """Yield the steps which assert that no other row met the condition."""
+        table, listed, known = self.table, execution.listed_keys(), {*matched_keys}
         if listed is not None and known.issuperset(listed):
             return
         if table.is_plain:
-            others = (f"key <> {literal_of(key[0])}" for key in found)
+            others = (f"key <> {literal_of(key[0])}" for key in matched_keys)
             yield SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), *others)), ()
             return
         of_key = [*map(execution.test, table.key)]
@@ -107,7 +109,7 @@ class Reads:
 
 
 def _passed(register: Value, test: str) -> Any:
-    """The step that finds a cell which passes a test. If that is `value = 5`, it reads 5."""
+    """Return a step which asserts that a cell passes the test. For `value = 5`, this is a read of 5."""
     predicate = predicate_of(test)
     match predicate and predicate.of_value:
         case [Comparison(sign="=", constants=[value], modulus=0)]:

@@ -1,4 +1,4 @@
-"""Reads a log of statements from end to end."""
+"""Runs the stages that turn a statement log into a history."""
 
 import re
 from functools import partial
@@ -35,7 +35,7 @@ _NO_TIMES: Final = "the file has no statement start or end times, so statements 
 
 
 def read(name: str, data: bytes, options: Options) -> History | None:
-    """The transactions in a log of statements; None if the file is something else. Raises HistoryError."""
+    """Read a statement log, or return None if the file is not one. Raises HistoryError."""
     first = first_records(data)
     draft = fields.first_draft(first, options)
     f = first_field(draft, "f")
@@ -50,18 +50,18 @@ def read(name: str, data: bytes, options: Options) -> History | None:
         try:
             return _history(log, options) if _has_groups(log, draft) else None
         except HistoryError:
-            return None  # other operations, of which the general reader asks whether the field groups them
+            return None  # Leave it to the general reader, which asks whether the field groups the operations.
 
 
 def _has_groups(log: Log, draft: MappingBuilder) -> bool:
-    """Whether some id of a transaction belongs to several statements."""
+    """Return whether several statements share a transaction id."""
     statements, _ = statements_of(log, fields.draft_of(log, draft.options))
     ids = [(each.session, each.txn) for each in statements if each.txn is not None]
     return len({*ids}) < len(ids)
 
 
 def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
-    """The history in the records. `more` options win against the others."""
+    """Build the history. The `more` options override `options`."""
     options = {**options, **more}
     with without_collector():
         draft = _draft(log, options)
@@ -71,7 +71,7 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
             *dict.fromkeys(log.table.source.warnings),
             *account_for_others(log, draft, statements),
         ]
-        unjudged = _add_steps(statements, log, draft)
+        unchecked_reason = _add_steps(statements, log, draft)
         transactions = transactions_of(statements, draft, log.path)
         uncounted.settle(transactions, draft, log.path)
         computed.settle(transactions, draft)
@@ -85,12 +85,15 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     reading = draft.reading()
     labels = replace(labels, clients=tuple(clients))
     empty = History(warnings=(*warnings, *map(str, reading.questions)), coarse=True, labels=labels)
-    history = empty.with_operations(operations).with_source(reading=reading, unjudged=unjudged)
+    history = empty.with_operations(operations).with_source(reading=reading, unjudged=unchecked_reason)
     return history.with_reader(partial(_history, log, options)) if reading.questions else history
 
 
 def _doubt_autocommit(statements: list[Statement], draft: MappingBuilder, path: str) -> list[str]:
-    """The note for a log without `begin` and `commit`. Django's `execute_wrapper`, for example, sees neither."""
+    """Return a warning if the log has no `begin` or `commit`, and ask if it has signs of transactions.
+
+    Django's `execute_wrapper`, for example, records neither.
+    """
     question = questions.AUTOCOMMIT
     if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or question.given(draft):
         return []
@@ -102,7 +105,7 @@ def _doubt_autocommit(statements: list[Statement], draft: MappingBuilder, path: 
 
 
 def _add_steps(statements: list[Statement], log: Log, draft: MappingBuilder) -> str:
-    """Give the statements their outcomes and steps. Returns what these lack, if that could hide a violation."""
+    """Set the statements' outcomes and steps. Return a description of any omission that could hide a violation."""
     if not fields.is_sql(log, draft):
         named_steps.add_steps(statements, draft, log.path)
         return ""
@@ -112,13 +115,13 @@ def _add_steps(statements: list[Statement], log: Log, draft: MappingBuilder) -> 
 
 
 def _draft(log: Log, options: Options) -> MappingBuilder:
-    """The reading of the fields, with the options that hold whether or not the log raises their question."""
+    """Infer the field mapping, and record the user's choices even for questions that this log does not raise."""
     draft = fields.draft_of(log, options)
     for question in questions.ALL:
         question.given(draft)
-    if renamed := {name: meant for (flag, name), meant in options.items() if flag == "f"}:
+    if renamed := {name: kind for (flag, name), kind in options.items() if flag == "f"}:
         names = {name for name in log.values(first_field(draft, "f")) if isinstance(name, str)}
-        starts = {name for name, meant in renamed.items() if meant == "none"}
+        starts = {name for name, kind in renamed.items() if kind == "none"}
         names |= {start for start in starts if any(fields.begins_with(each, start) for each in names)}
-        draft.names = {name: operation(meant) for name, meant in renamed.items() if name in names}
+        draft.names = {name: operation(kind) for name, kind in renamed.items() if name in names}
     return draft

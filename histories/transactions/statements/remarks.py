@@ -1,4 +1,4 @@
-"""Finds the texts that may report a failure in fields such as `msg` and `level`, which also have other texts."""
+"""Detects failure messages in general-purpose text fields such as `msg` and `level`."""
 
 import re
 from collections import Counter, defaultdict
@@ -18,14 +18,14 @@ FEW: Final = 8
 
 
 class Remarks:
-    """The texts of one field. One that also stands beside a sure success reports no failure, whatever its words."""
+    """The texts of one field. A text that also occurs on a definite success does not count as a failure."""
 
     def __init__(self, field: str, statements: Sequence[Statement], has_succeeded: Callable[[Record], bool]) -> None:
         self.field = field
-        answered = [(each.kind, each.response) for each in statements if each.response]
-        self.usual = {self._form(record) for kind, record in answered if kind == BEGIN or has_succeeded(record)}
+        responses = [(each.kind, each.response) for each in statements if each.response]
+        self.usual = {self._form(record) for kind, record in responses if kind == BEGIN or has_succeeded(record)}
         forms: dict[str, Counter[str]] = defaultdict(Counter)
-        for kind, record in answered:
+        for kind, record in responses:
             forms[kind][self._form(record)] += 1
         everywhere, on_commits = sum(forms.values(), Counter()), forms[COMMIT]
         if len(everywhere) == 1:
@@ -36,7 +36,7 @@ class Remarks:
         is_message = candidate_meanings(field).keys() <= {"remark"} or "remark" in candidate_meanings(field)
         is_message = is_message and stem(field) not in IGNORABLE_FIELDS | CIRCUMSTANCES
         self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)
-        """Whether an unknown text may be a word for an outcome."""
+        """Whether an unrecognized text may be a status."""
 
     def doubtful(self, record: Record) -> str | None:
         """The text of a record, if it may report a failure."""

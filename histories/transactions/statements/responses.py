@@ -1,7 +1,7 @@
-"""Reads the answer to a statement: its outcome, the number of rows that it changed, and its result.
+"""Interprets the response to a statement: its outcome, its row count and its result.
 
-Drivers put these in any field. `UPDATE 1` may be a status or a result, and an error may stand in place of the rows.
-An unknown word is a question, and is never taken for a success.
+Drivers put these in any field: `UPDATE 1` may be a status or a result, and an error may replace the rows. An unknown
+status is reported as an ambiguity, and is never assumed to mean success.
 """
 
 import re
@@ -36,7 +36,7 @@ from .remarks import Remarks, tells_of_trouble
 from .statement import BEGIN, COMMIT, ENDS, READ, STEPS, Statement
 
 WORDS: Final = 4
-"""How many unknown words get a question each. All further ones share one question."""
+"""The number of unknown tokens that get separate questions. All further ones share one."""
 
 
 class StatementResult(Struct, gc=False):
@@ -47,7 +47,7 @@ class StatementResult(Struct, gc=False):
 
 
 class Answers:
-    """The answers in a log. A text that was `written` is a value, even if it is a word such as `timeout`."""
+    """Interprets the responses in a log. A `written` string is a value, even if it looks like a status."""
 
     def __init__(self, draft: MappingBuilder, statements: Sequence[Statement], written: Collection[Any]) -> None:
         self.draft, self.written = draft, written
@@ -56,7 +56,7 @@ class Answers:
         self.results = draft.having("value", "output")
         commits = (each.response for each in statements if each.kind == COMMIT and each.response)
         self.codes = {code for record in commits for f in self.results if type(code := record.get(f)) is int}
-        """The numbers that commits answered."""
+        """The integers that commits returned."""
         self.has_texts = str in map(type, written)
         self.meanings: dict[tuple[Any, ...], str] = {}
         self.asked: set[str] = set()
@@ -64,39 +64,39 @@ class Answers:
         self.remarks = [Remarks(field, statements, self._has_succeeded) for field in draft.having("remark")]
 
     def read(self, statement: Statement, *, has_input: bool = False) -> StatementResult:
-        """The answer. This also sets the outcome and the error of the statement.
+        """Return the statement's result, and set its outcome and error.
 
-        With `has_input`, the field for values has what the statement wrote, and no result.
+        With `has_input`, the `value` field holds the written value, not a result.
         """
-        record, kind, answer = statement.response, statement.kind, StatementResult()
+        record, kind, result = statement.response, statement.kind, StatementResult()
         if record is None:
             statement.outcome = "info"
-            return answer
-        said = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
-        said += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
+            return result
+        tokens = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
+        tokens += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
         result_fields = self.outputs if has_input else self.results
         for field in result_fields:
             if (value := record.get(field)) is not None and not (has_input and value in self._inputs(statement)):
-                self._take(decoded(value), kind, answer, said)
+                self._take(decoded(value), kind, result, tokens)
         for field in self.counts:
             if type(value := record.get(field)) is int:
-                answer.count = value if value >= 0 else answer.count  # drivers give -1 where they do not count
+                result.count = value if value >= 0 else result.count  # drivers give -1 where they do not count
             elif value is not None:
-                self._take(decoded(value), kind, answer, said)
-        if said:
-            self._conclude(statement, answer, said)
+                self._take(decoded(value), kind, result, tokens)
+        if tokens:
+            self._conclude(statement, result, tokens)
         if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
             texts = [text for each in self.remarks if (text := each.doubtful(record))]
             known = [text for text in texts if rollback_scope(text)]  # beside these, `level=error` adds nothing
-            self._conclude(statement, answer, [*said, *(("note", text) for text in known or texts)])
-        return answer
+            self._conclude(statement, result, [*tokens, *(("note", text) for text in known or texts)])
+        return result
 
     def ask(self) -> None:
-        """Note the question about the errors that may be answers, once all statements are read."""
+        """Ask about the errors that may be definite results. Call this after reading all statements."""
         self.doubtful.ask()
 
     def has_error(self, statement: Statement) -> bool:
-        """Whether a statement has an error, also in the place of its result."""
+        """Return whether the statement has an error, including a known database error in another field."""
         record = statement.response or {}
         words = (record.get(field) for field in (*self.outcomes, *self.results, *self.draft.having("remark")))
         return any(map(record.get, self.errors)) or any(
@@ -104,81 +104,82 @@ class Answers:
         )
 
     def _has_succeeded(self, record: Record) -> bool:
-        """Whether a record has rows, or a count of some."""
+        """Return whether the record has rows, or a positive count."""
         cells = (decoded(record.get(field)) for field in (*self.counts, *self.results))
         return any((type(each) is int and each > 0) or (type(each) is list and each) for each in cells)
 
     def _inputs(self, statement: Statement) -> list[Any]:
         return [statement.request.get(field) for field in self.draft.having("input", "value")]
 
-    def _take(self, value: Any, kind: str, answer: StatementResult, said: list[tuple[str, Any]]) -> None:
-        """Note one cell as the result, as a count, or as a word about the outcome."""
+    def _take(self, value: Any, kind: str, result: StatementResult, tokens: list[tuple[str, Any]]) -> None:
+        """Store one cell as the result, as the row count, or as a (source, value) entry of `tokens`."""
         if kind == COMMIT and isinstance(value, list | tuple | dict) and value:
-            said.append(("result", _text(value)))
+            tokens.append(("result", _text(value)))
         elif isinstance(value, list | tuple | dict):
-            answer.result = value if value or answer.result is None else answer.result
-        elif kind in (READ, SCAN) and answer.result is None:
+            result.result = value if value or result.result is None else result.result
+        elif kind in (READ, SCAN) and result.result is None:
             meaning = self._meaning("read", kind, value) if type(value) in (str, bool) or value == -1 else "value"
             if meaning == "value":
-                answer.result = value
+                result.result = value
             else:
-                said.append(("read", value))
+                tokens.append(("read", value))
         elif type(value) is int and kind != COMMIT:
-            answer.count = value if value >= 0 else answer.count
+            result.count = value if value >= 0 else result.count
         else:
-            said.append(("result", value))
+            tokens.append(("result", value))
 
-    def _conclude(self, statement: Statement, answer: StatementResult, said: Sequence[tuple[str, Any]]) -> None:
-        """Find the outcome and the count in the words. A refusal counts unless another word leaves it open."""
-        troubles: dict[str, str] = {}
-        for place, value in said:
-            is_remark = place in ("error", "note") and self._is_answered(statement.kind, answer, said)
-            meaning = self._meaning("remark" if is_remark else place, statement.kind, value_of(value))
+    def _conclude(self, statement: Statement, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> None:
+        """Derive the outcome and the row count from the tokens. A timeout or lost connection overrides a rejection."""
+        failures: dict[str, str] = {}
+        for source, value in tokens:
+            is_remark = source in ("error", "note") and self._is_answered(statement.kind, result, tokens)
+            meaning = self._meaning("remark" if is_remark else source, statement.kind, value_of(value))
             if meaning in ("fail", "info"):
                 is_open = meaning == "info" and _is_unsure(str(value))
-                troubles[str(value)] = "open" if is_open else meaning
+                failures[str(value)] = "open" if is_open else meaning
             elif meaning == "absent":
-                answer.count = 0
+                result.count = 0
             elif isinstance(value, str) and (count := count_in(value)) is not None:
-                answer.count, statement.has_tag = count, value.isupper()
-        if troubles:
-            outcome: Outcome = "fail" if "fail" in troubles.values() and "open" not in troubles.values() else "info"
-            statement.outcome, statement.error = outcome, ": ".join(troubles)
+                result.count, statement.has_tag = count, value.isupper()
+        if failures:
+            outcome: Outcome = "fail" if "fail" in failures.values() and "open" not in failures.values() else "info"
+            statement.outcome, statement.error = outcome, ": ".join(failures)
 
-    def _is_answered(self, kind: str, answer: StatementResult, said: Sequence[tuple[str, Any]]) -> bool:
+    def _is_answered(self, kind: str, result: StatementResult, tokens: Sequence[tuple[str, Any]]) -> bool:
         """Whether the log has rows, a count or a word for success. Recorders also write `[]` and 0 after an error."""
-        words = (value for place, value in said if place != "error" and isinstance(value, str))
-        return bool(answer.result or answer.count) or any(_known(each, kind) == "ok" for each in words)
+        words = (value for source, value in tokens if source != "error" and isinstance(value, str))
+        return bool(result.result or result.count) or any(_known(each, kind) == "ok" for each in words)
 
-    def _meaning(self, place: str, kind: str, value: Any) -> str:
-        """The meaning of a word in an `error`, an `outcome`, a `result`, or in place of what a `read` found.
+    def _meaning(self, source: str, kind: str, value: Any) -> str:
+        """Return a token's meaning, cached. `source` says where it occurred.
 
-        A `note` is a text in a field that also has other texts. A `remark` is an error or a note beside an answer.
+        It is `error`, `outcome`, `result`, `read` (instead of a read's value), `note` (in a general-purpose text
+        field), or `remark` (an error or note on a statement that also has a result).
         """
-        key = place, kind, type(value), value
+        key = source, kind, type(value), value
         if key not in self.meanings:
-            self.meanings[key] = self._decided(place, kind, value)
+            self.meanings[key] = self._decided(source, kind, value)
         return self.meanings[key]
 
-    def _decided(self, place: str, kind: str, value: Any) -> str:
-        f, said = "read" if kind in (READ, SCAN) else "write" if kind in STEPS else kind, option_token(value)
-        if given := self.draft.given_meaning(f, said):
-            self.draft.outcomes.setdefault(f, {})[said] = given
-            return given
-        if place == "remark":
+    def _decided(self, source: str, kind: str, value: Any) -> str:
+        f, token = "read" if kind in (READ, SCAN) else "write" if kind in STEPS else kind, option_token(value)
+        if user_meaning := self.draft.given_meaning(f, token):
+            self.draft.outcomes.setdefault(f, {})[token] = user_meaning
+            return user_meaning
+        if source == "remark":
             meanings = self._of_remark(kind, value)
-        elif place == "note":
+        elif source == "note":
             meanings = self._of_note(kind, value)
         else:
-            meanings = self._of_read(kind, value) if place == "read" else self._of_word(place, kind, value)
+            meanings = self._of_read(kind, value) if source == "read" else self._of_word(source, kind, value)
         if len(meanings) == 1:
             return meanings[0]
         if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
-            return self.doubtful.decide(f, said, meanings)
-        if said not in self.asked and len(self.asked) >= WORDS:
+            return self.doubtful.decide(f, token, meanings)
+        if token not in self.asked and len(self.asked) >= WORDS:
             return self.draft.given_meaning(f, ALL) or self.draft.meaning(ALL, meanings, f)
-        self.asked.add(said)
-        return self.draft.meaning(said, meanings, "" if isinstance(value, str) and place != "remark" else f)
+        self.asked.add(token)
+        return self.draft.meaning(token, meanings, "" if isinstance(value, str) and source != "remark" else f)
 
     def _of_read(self, kind: str, value: Any) -> Sequence[str]:
         """The meanings that a word may have where the rows or the value of a read should be."""
@@ -196,7 +197,9 @@ class Answers:
         return ("value",) if self.has_texts and kind == READ else ("value", "null")
 
     def _of_remark(self, kind: str, value: Any) -> Sequence[str]:
-        """The meanings of an error beside an answer. The answer may be left over from an earlier statement."""
+        """Return the possible meanings of an error that comes with a result, which may be left from an earlier
+        statement.
+        """
         meanings = self._of_word("error", kind, value)
         if _is_notice(value):
             return meanings[:1]
@@ -204,21 +207,22 @@ class Answers:
         return meanings if is_settled else (*meanings, "ok")
 
     def _of_note(self, kind: str, text: str) -> Sequence[str]:
-        """The meanings of a text that may be an error. Only that of a known engine surely is one."""
+        """Return the possible meanings of a message. Only a known engine's error is definitely a failure."""
         meanings = self._of_word("error", kind, text)
         if rollback_scope(text) or "ok" in meanings:
             return meanings
         return (*meanings, "ok") if tells_of_trouble(text) else ("ok", *meanings)
 
-    def _of_word(self, place: str, kind: str, value: Any) -> Sequence[str]:
+    def _of_word(self, source: str, kind: str, value: Any) -> Sequence[str]:
         """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
-        if kind not in (*STEPS, COMMIT):  # whatever a begin or a rollback answers, the statements around it tell more
+        # For a begin or a rollback, the surrounding statements say more than the response.
+        if kind not in (*STEPS, COMMIT):
             return ("fail",) if kind == BEGIN and rollback_scope(str(value)) else ("ok",)
-        is_http = place == "outcome" and known_meaning(value) is not None
-        if type(value) is int and place != "error" and not is_http and not rollback_scope(str(value)):
-            return ("ok",) if self._is_success(place, value) else ("info", "ok", "fail")
+        is_http = source == "outcome" and known_meaning(value) is not None
+        if type(value) is int and source != "error" and not is_http and not rollback_scope(str(value)):
+            return ("ok",) if self._is_success(source, value) else ("info", "ok", "fail")
         if value is False and kind == DELETE:
-            return ("absent",) if place == "result" else ("info", "fail", "absent")
+            return ("absent",) if source == "result" else ("info", "fail", "absent")
         if value is False:
             return ("info", "fail")
         if _is_notice(value):
@@ -228,23 +232,23 @@ class Answers:
             return ("info", "fail")
         if known in (None, "info") and kind in STEPS and re.search(MAYBE_NO_ROWS, str(value)):
             return ("info", "fail", "absent")
-        if known == "info" or (place == "error" and (known is None or value is True)):
+        if known == "info" or (source == "error" and (known is None or value is True)):
             return ("info", *answers_in(value, "read" if kind in (READ, SCAN) else "txn"))
         if known is not None:
             return (known,)
         return ("info", "fail") if is_negative(value) else ("info", "ok", "fail")
 
-    def _is_success(self, place: str, code: int) -> bool:
-        """Whether a number is 0 as in C, the one count that all commits give, or one of the versions that they give."""
+    def _is_success(self, source: str, code: int) -> bool:
+        """Return whether a code means success: 0 as in C, the count that all commits return, or a commit version."""
         if code == 0:
             return 1 not in self.codes
         is_count = self.codes == {code} and abs(code) == 1
         is_version = code > 0 and len(self.codes) > WORDS
-        return place == "result" and (is_count or is_version)
+        return source == "result" and (is_count or is_version)
 
 
 def _known(value: Any, kind: str) -> str | None:
-    """The usual meaning of a word, also of the messages of databases."""
+    """Like `known_meaning`, but also recognizes database messages."""
     text = str(value)
     if is_blank(value):
         return "null"
@@ -260,7 +264,7 @@ def _known(value: Any, kind: str) -> str | None:
 
 
 def _is_notice(value: Any) -> bool:
-    """Whether this is a notice or a warning that tells of no refusal and of no lost connection."""
+    """Return whether this is a notice or warning that reports neither a rejection nor a lost connection."""
     text = str(value)
     return bool(re.match(NOTICE, text)) and not (rollback_scope(text) or re.search(REFUSED, text) or _is_unsure(text))
 
@@ -274,7 +278,7 @@ def _text(value: Any) -> Any:
 
 
 def decoded(cell: Any) -> Any:
-    """The value in a cell that may hold JSON."""
+    """Decode a cell that holds a JSON array or object. Return other cells unchanged."""
     if type(cell) is str and cell[:1] in ("[", "{"):
         with suppress(msgspec.DecodeError, RecursionError):
             return msgspec.json.decode(cell)

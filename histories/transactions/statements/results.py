@@ -1,4 +1,4 @@
-"""Reads the result of a statement of SQL. A driver gives a list of rows, one row, or one value."""
+"""Reads the result of an SQL statement. A driver returns a list of rows, one row, or one value."""
 
 import re
 from collections import defaultdict
@@ -34,74 +34,78 @@ _CELLS: Final = frozenset((int, float, str, bool))
 
 def read_result(execution: Execution, draft: MappingBuilder) -> None:
     """Set the rows of an execution, or its count if the result is one. Raises HistoryError."""
-    query, answer = execution.query, execution.answer
+    query, response = execution.query, execution.answer
     if execution.statement.outcome != "ok":
         return
     if query.verb == SELECT and not draft.having("output", "value", "rows"):
         raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
     if query.is_count:
-        answer.count = count_in(answer.result)
-        if answer.count is None:
+        response.count = count_in(response.result)
+        if response.count is None:
             raise HistoryError("the result of count(*) must be a number, such as [[2]]")
-    elif query.verb != SELECT and not answer.result:  # without `returning`, an empty list says nothing
-        execution.rows = [] if query.shown and answer.result is not None and not answer.count else None
-    elif not query.shown and (count := count_in(answer.result)) is not None:  # DuckDB counts in a row
-        answer.count = count
+    elif query.verb != SELECT and not response.result:  # without `returning`, an empty list says nothing
+        execution.rows = [] if query.shown and response.result is not None and not response.count else None
+    elif not query.shown and (count := count_in(response.result)) is not None:  # DuckDB returns the count as a row.
+        response.count = count
     else:
         execution.rows = rows = _rows(execution)
-        if answer.count and not rows:
+        if response.count and not rows:
             raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
         if query.limit is not None or query.offset is not None:
             _require_all_rows(execution, len(rows))
 
 
 def unify_types(executions: Sequence[Execution]) -> None:
-    """Give the constants and the results of each column of one table one type."""
+    """Convert the constants and results of each of a table's columns to one type, in place."""
     groups: dict[Query, list[Execution]] = defaultdict(list)
     for each in executions:
         groups[each.query].append(each)
     columns = executions[0].table.columns
-    places = [(group, *each) for query, group in groups.items() for each in _columns_of_constants(query, columns)]
+    constant_uses = [
+        (group, *each) for query, group in groups.items() for each in _columns_of_constants(query, columns)
+    ]
     rows = [row for each in executions for row in each.rows or ()]
     returned = {name: [row[name] for row in rows if name in row] for name in columns}
-    given: dict[str, list[Any]] = defaultdict(list)
-    for group, place, name in places:
-        given[name] += [each.constants[place] for each in group]
+    constants: dict[str, list[Any]] = defaultdict(list)
+    for group, index, name in constant_uses:
+        constants[name] += [each.constants[index] for each in group]
     defaults = dict(executions[0].table.defaults)
     for name in columns:
-        kind = executions[0].table.types.get(name) or undeclared_kind(name, given[name], returned[name])
+        kind = executions[0].table.types.get(name) or undeclared_kind(name, constants[name], returned[name])
         is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in groups)
-        if is_mixed(kind, given[name], returned[name], is_ordered=is_ordered):
+        if is_mixed(kind, constants[name], returned[name], is_ordered=is_ordered):
             raise HistoryError(
                 f"engines differ on how they compare the values in the column {name}: use values of its type"
             )
-        if typed := one_type([*returned[name], *given[name], defaults.get(name, NULL)], kind):
-            require_digits(name, [*returned[name], *given[name]])
+        if convert := one_type([*returned[name], *constants[name], defaults.get(name, NULL)], kind):
+            require_digits(name, [*returned[name], *constants[name]])
             for row in (each for each in (*rows, defaults) if name in each):
-                row[name] = typed(row[name])
-            for group, place, _ in (each for each in places if each[2] == name):
+                row[name] = convert(row[name])
+            for group, index, _ in (each for each in constant_uses if each[2] == name):
                 for each in group:
-                    each.constants[place] = typed(each.constants[place])
+                    each.constants[index] = convert(each.constants[index])
     executions[0].table.defaults = defaults
 
 
 def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation) -> None:
-    """Raises HistoryError for a value in a result that may be a written one, as the engine has stored it."""
+    """Raise HistoryError for an unwritten result value that may be a written one, as reformatted by the engine."""
     table = executions[0].table
     has_fractions = any(float in map(type, each.constants) for each in executions)
     types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
-    found = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in types}
-    if not found:
+    returned = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in types}
+    if not returned:
         return
     changes = (each for each in executions if each.query.verb != SELECT)
     rows = (row for each in changes for row in (each.inserted() if each.query.inserted else [each.assigned()]))
     written = {cell for row in rows for cell in row.items()}
-    strange = {cell: each for cell, each in found.items() if cell not in written and (cell[0], None) not in written}
-    alike = {(n, form) for n, v in written for form in stored_forms(v)} if strange else set()
-    printed = {name for name, value in written if is_printed_object(value)} if strange else set()
-    for (name, value), each in strange.items():
+    unwritten = {
+        cell: each for cell, each in returned.items() if cell not in written and (cell[0], None) not in written
+    }
+    loose_forms = {(n, form) for n, v in written for form in stored_forms(v)} if unwritten else set()
+    printed = {name for name, value in written if is_printed_object(value)} if unwritten else set()
+    for (name, value), each in unwritten.items():
         kind = table.types.get(name) or (OTHER if is_structured(value) else None)
-        may_be_written = (kind == OTHER and value != NULL) or (name, loosely(value)) in alike
+        may_be_written = (kind == OTHER and value != NULL) or (name, loosely(value)) in loose_forms
         if name in printed or (may_be_written and table.begins_empty):
             blame.statement = each.statement
             advice = "write the values of this column as the engine returns them"
@@ -109,7 +113,7 @@ def require_same_spelling(executions: Sequence[Execution], blame: ErrorLocation)
 
 
 def doubt_order(execution: Execution, draft: MappingBuilder) -> None:
-    """Ask about rows in a wrong order. No isolation level speaks of it, so it cannot make a log invalid."""
+    """Ask about rows that contradict `order by`. No isolation level covers this, so it cannot make a log invalid."""
     query, rows = execution.query, execution.rows or ()
     cells = [row[query.order] for row in rows if query.order in row]
     if isinstance(execution.answer.result, dict) or ascends(cells[::-1] if query.descends else cells):
@@ -151,29 +155,29 @@ def _rows(execution: Execution) -> list[Row]:
     return [_row(each, names, labels, execution) for each in result]
 
 
-def _is_plain(found: Any, width: int) -> bool:
-    return type(found) is list and len(found) == width and _CELLS.issuperset(map(type, found))
+def _is_plain(row: Any, width: int) -> bool:
+    return type(row) is list and len(row) == width and _CELLS.issuperset(map(type, row))
 
 
-def _row(found: Any, names: Sequence[str], labels: Sequence[str], execution: Execution) -> Row:
+def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Execution) -> Row:
     columns = execution.table.columns
-    if isinstance(found, dict):
-        by_label = {str(label).lower(): cell for label, cell in found.items()}
+    if isinstance(cells, dict):
+        by_label = {str(label).lower(): cell for label, cell in cells.items()}
         if by_label.keys() >= {*labels}:
-            found = [by_label[label] for label in labels]
+            cells = [by_label[label] for label in labels]
         elif by_label.keys() <= {*columns} and by_label.keys() - {*execution.table.key}:
-            names, found = [*by_label], [*by_label.values()]
+            names, cells = [*by_label], [*by_label.values()]
         else:
-            found = [*found.values()]
-    if isinstance(found, list | tuple) and len(found) != len(names) and len(columns) == 2:
-        is_value = len(found) == 1 and execution.query.where.places_of(execution.table.key) is not None
+            cells = [*cells.values()]
+    if isinstance(cells, list | tuple) and len(cells) != len(names) and len(columns) == 2:
+        is_value = len(cells) == 1 and execution.query.where.places_of(execution.table.key) is not None
         names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
-    if not isinstance(found, list | tuple) or len(found) != len(names):
+    if not isinstance(cells, list | tuple) or len(cells) != len(names):
         advice = "if a word means an empty result, pass --answers WORD=null"
         raise HistoryError(f"the result must be a list of rows, each with {len(names)} of the columns; {advice}")
-    row = dict(zip(names, found, strict=True))
+    row = dict(zip(names, cells, strict=True))
     row.pop("", None)
-    if not _CELLS.issuperset(map(type, found)):
+    if not _CELLS.issuperset(map(type, cells)):
         row = {name: NULL if cell is None else cell for name, cell in row.items()}
         for name in (name for name, cell in row.items() if type(cell) not in _CELLS):
             raise HistoryError(

@@ -14,25 +14,25 @@ from .statement import ErrorLocation
 from .table import Table
 
 KEYS: Final = ("id", "key", "k")
-"""The names that make a column the key of a table that the log does not create, the surest first."""
+"""The column names that are assumed to be the key if the log has no `create table`, most reliable first."""
 
 _CREATE: Final = "begin the log with its `create table`"
 
 
 def table_of(definition: Definition | None, executions: Sequence[Execution], blame: ErrorLocation) -> Table:
-    """The table of these executions. Raises HistoryError if they do not fit it, or leave its columns open."""
-    first: dict[Query, Execution] = {}
+    """Build the table for these executions. Raises HistoryError if a column that they name cannot be located."""
+    first_use: dict[Query, Execution] = {}
     for each in executions:
-        first.setdefault(each.query, each)
+        first_use.setdefault(each.query, each)
     name = executions[0].query.table
     if definition:
         key = definition.key or _undeclared_key(definition.columns, executions)
         table = Table(name, definition.columns, key, bool(definition.key), definition.defaults)
         table.types, table.has_second_key = definition.types, definition.has_second_key
     else:
-        columns = _Usage([*first], executions).columns()
+        columns = _Usage([*first_use], executions).columns()
         table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])
-    for query, each in first.items():
+    for query, each in first_use.items():
         blame.statement = each.statement
         if unknown := [column for column in query.names if column not in table.columns]:
             why = "its `create table` lacks it" if definition else _CREATE
@@ -49,7 +49,7 @@ def _undeclared_key(columns: Sequence[str], executions: Sequence[Execution]) -> 
 
 
 class _Usage:
-    """The columns of a table by its statements. These name some, and have others by place, as `select *` does."""
+    """Infers a table's columns from its statements, which use them by name or, like `select *`, by position."""
 
     def __init__(self, queries: Sequence[Query], executions: Sequence[Execution]) -> None:
         self.queries, self.executions = queries, executions
@@ -62,7 +62,10 @@ class _Usage:
         self.widths = {len(row) for query in queries if not query.named for row in query.inserted}
 
     def columns(self) -> tuple[str, ...]:
-        """The names in the order of the table, which has its key first. A name whose place is open is left out."""
+        """Return the column names in table order, key first.
+
+        A column that cannot be matched to a name gets its number.
+        """
         key = self._key()
         if key and not self.widths and not self.lists:
             others = [name for name in self.names if name != key]
@@ -73,43 +76,47 @@ class _Usage:
             return tuple(map(str, range(1, width + 1)))
         columns = {0: key} if key else {}
         for name in self.names:
-            places = [] if name == key else self._places(name, [*range(bool(key), width)])
-            if len(places) == 1:
-                columns.setdefault(places[0], name)
+            positions = [] if name == key else self._places(name, [*range(bool(key), width)])
+            if len(positions) == 1:
+                columns.setdefault(positions[0], name)
         names, free = [n for n in self.names if n not in columns.values()], {*range(width)} - columns.keys()
         if len(names) == len(free) == 1:
             columns[free.pop()] = names[0]
-        return tuple(columns.get(place, str(place + 1)) for place in range(width))
+        return tuple(columns.get(position, str(position + 1)) for position in range(width))
 
     def _key(self) -> str | None:
-        """The name of the key, if it has a usual one, or if an insert lets the engine choose it, or lists it first."""
+        """Guess the key column: a conventional name, a value that an insert lets the engine choose, or its first
+        column.
+        """
         inserts = [query for query in self.queries if query.named]
         chosen = [query.shown[0] for query in inserts if query.shown and query.shown[0] not in (STAR, *query.named)]
-        found = [*(name for name in KEYS if name in self.names), *chosen, *(query.named[0] for query in inserts)]
-        if not found and not self.widths and not self.lists:  # no values have places
+        candidates = [*(name for name in KEYS if name in self.names), *chosen, *(query.named[0] for query in inserts)]
+        if not candidates and not self.widths and not self.lists:  # No statement uses columns by position.
             assigned = {name for query in self.queries for name in query.assigned}
-            found = [name for query in self.queries for name in query.where.listed if name not in {*assigned, *VALUES}]
-            found += [query.shown[0] for query in self.queries if len(query.shown) > 1]
-        return next(iter(found), None)
+            candidates = [
+                name for query in self.queries for name in query.where.listed if name not in {*assigned, *VALUES}
+            ]
+            candidates += [query.shown[0] for query in self.queries if len(query.shown) > 1]
+        return next(iter(candidates), None)
 
-    def _places(self, name: str, places: list[int]) -> list[int]:
-        """The places that a column may have: those that share the most values with it."""
+    def _places(self, name: str, positions: list[int]) -> list[int]:
+        """Narrow a column's possible positions to the ones that share the most values with it."""
         is_assigned = any(name in query.assigned for query in self.queries)
         is_looked_up = any(name in query.where.listed for query in self.queries)
-        if places == [0, 1] and (name in VALUES or (is_assigned and not is_looked_up)):
+        if positions == [0, 1] and (name in VALUES or (is_assigned and not is_looked_up)):
             return [1]
-        if len(places) <= 1:
-            return places
+        if len(positions) <= 1:
+            return positions
         values: dict[str | int, set[Any]] = defaultdict(set)
         for column, value in self._cells():
             values[column].add(as_number(value) if isinstance(value, str | int | float) else None)
-        shared = {place: len(values[name] & values[place]) for place in places}
-        best = [place for place in places if shared[place] == max(shared.values())]
-        in_lists = (q.named.index(name) for q in self.queries if name in q.named and len(q.named) == places[-1] + 1)
-        return [place for place in in_lists if place in best][:1] or best
+        shared = {position: len(values[name] & values[position]) for position in positions}
+        best = [position for position in positions if shared[position] == max(shared.values())]
+        in_lists = (q.named.index(name) for q in self.queries if name in q.named and len(q.named) == positions[-1] + 1)
+        return [position for position in in_lists if position in best][:1] or best
 
     def _cells(self) -> Iterator[tuple[str | int, Any]]:
-        """All values, each with the name or the place of its column."""
+        """Yield all values, each with its column's name or position."""
         for each in self.executions:
             query = each.query
             terms = [*query.assigned.items(), *((name, at) for at, name in query.where.compared.items())]
@@ -119,15 +126,17 @@ class _Usage:
             yield from ((column, each.constants[term]) for column, term in terms if type(term) is int)
             if not query.shown:
                 continue
-            for found in _listed(each.answer.result):
-                if isinstance(found, dict):
-                    yield from ((str(label).lower(), value) for label, value in found.items())
+            for result_row in _listed(each.answer.result):
+                if isinstance(result_row, dict):
+                    yield from ((str(label).lower(), value) for label, value in result_row.items())
                 else:
-                    yield from enumerate(found) if query.shown == (STAR,) else zip(query.shown, found, strict=False)
+                    yield from (
+                        enumerate(result_row) if query.shown == (STAR,) else zip(query.shown, result_row, strict=False)
+                    )
 
 
 def _listed(result: Any) -> Sequence[Any]:
-    """The rows of a result that surely has rows. A single object may also map keys to values."""
+    """Return the result's rows if it clearly has rows. A single object may instead map keys to values."""
     if isinstance(result, dict):
         return [result] if any(str(name).lower() in (*KEYS, *VALUES) for name in result) else ()
     if not isinstance(result, list | tuple) or not result:

@@ -1,4 +1,4 @@
-"""One name may stand for several tables, because each session has its own schema and its own temporary tables."""
+"""Rejects logs in which one name may refer to several tables, through per-session schemas or temporary tables."""
 
 import re
 from collections import Counter, defaultdict

@@ -23,7 +23,7 @@ from .questions import AUTOCOMMIT, AUTOCOMMIT_SESSIONS, BEGIN_COMMITS, BEGIN_END
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
 
 _REACHES: Final = ("statement", None, "until the end", "transaction")
-"""How far an error may reach (see `rollback_scope`), the shortest first."""
+"""The rollback scopes of errors (see `rollback_scope`), narrowest first."""
 
 _NOT_SQLITE: Final = re.compile(r"(?i)%s\b|%\(|\$\d|\bfor (?:update|share)\b|^\s*set\s")
 
@@ -40,11 +40,11 @@ class Transaction(Struct, frozen=True, gc=False):
 
 def transactions_of(statements: Sequence[Statement], draft: MappingBuilder, path: str) -> list[Transaction]:
     """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
-    found = [*_Sessions(statements, draft, path).transactions()]
+    transactions = [*_Sessions(statements, draft, path).transactions()]
     if any(statement.is_in_batch for statement in statements):
-        for each in found:
+        for each in transactions:
             _require_whole_batches(each, path)
-    return sorted(found, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
+    return sorted(transactions, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
 
 
 class _Sessions:
@@ -56,7 +56,8 @@ class _Sessions:
         self.has_begins, self.has_commits = BEGIN in kinds, COMMIT in kinds
         self.has_ids = any(each.txn is not None for each in statements)
         ends = Counter((each.txn, each.kind == BEGIN) for each in statements if each.kind in (BEGIN, *ENDS))
-        self.are_ids_global = self.has_commits and max(ends.values()) == 1  # else each session may count by itself
+        # Otherwise, each session may number its transactions independently.
+        self.are_ids_global = self.has_commits and max(ends.values()) == 1
         self.retried = commits_that_end_nothing(statements, draft)
         self.ending = {each.session for each in statements if each.kind in ENDS}
         """The sessions that have a commit or a rollback."""
@@ -82,7 +83,7 @@ class _Sessions:
             yield from self._without_begin(group)
 
     def _after(self, statement: Statement) -> Iterator[Transaction]:
-        """The transactions that are complete after this statement."""
+        """Process a statement, and yield the transactions that it completes."""
         owner, session = self._owner(statement), statement.session
         if statement.kind == BEGIN and statement.outcome == "fail":
             return
@@ -125,7 +126,7 @@ class _Sessions:
         return owner
 
     def _without_begin(self, group: Sequence[Statement]) -> Iterator[Transaction]:
-        """The transactions in statements that no `begin` precedes. They are one, unless each commits by itself."""
+        """Group statements that no `begin` precedes. They form one transaction, unless they are autocommitted."""
         if not any(each.kind in STEPS for each in group):
             return
         alone = len(group) if self._commit_by_themselves(group) else self._selects_before_begin(group)
@@ -156,26 +157,29 @@ class _Sessions:
         return is_same or AUTOCOMMIT.ask(self.draft)
 
     def _split(self, group: Sequence[Statement]) -> Iterator[Transaction]:
-        """The transaction of these statements. If an error has ended it, the statements after that form others."""
-        reach: list[str | None] = []
-        for place, each in enumerate(group):
+        """Yield the statements as a transaction.
+
+        If an error aborted it, the later statements are grouped separately.
+        """
+        error_scopes: list[str | None] = []
+        for index, each in enumerate(group):
             if each.outcome == "fail" or (each.outcome == "info" and each.error and not _writes(each)):
-                reach.append(rollback_scope(each.error or ""))
-            elif reach and each.kind != ROLLBACK:
-                if self._has_ended(max(reach, key=_REACHES.index), each):
-                    yield Transaction(group[:place], "fail")
-                    yield from self._without_begin(group[place:])
+                error_scopes.append(rollback_scope(each.error or ""))
+            elif error_scopes and each.kind != ROLLBACK:
+                if self._has_ended(max(error_scopes, key=_REACHES.index), each):
+                    yield Transaction(group[:index], "fail")
+                    yield from self._without_begin(group[index:])
                     return
-                reach.clear()
-        is_aborted = "transaction" in reach or "until the end" in reach
+                error_scopes.clear()
+        is_aborted = "transaction" in error_scopes or "until the end" in error_scopes
         yield Transaction(group, "fail" if is_aborted else self._outcome(group))
 
-    def _has_ended(self, reach: str | None, following: Statement) -> bool:
+    def _has_ended(self, scope: str | None, following: Statement) -> bool:
         """Whether an error has ended its transaction, although the following statement did not fail."""
-        if reach == "statement":
+        if scope == "statement":
             return False
-        if reach == "transaction" or (reach == "until the end" and following.kind == COMMIT):
-            return True  # PostgreSQL answers such a commit without an error
+        if scope == "transaction" or (scope == "until the end" and following.kind == COMMIT):
+            return True  # PostgreSQL reports no error for such a commit.
         return ERRORS_ABORT.ask(self.draft)
 
     def _outcome(self, group: Sequence[Statement]) -> Outcome:
@@ -199,7 +203,7 @@ class _Sessions:
 
 
 def _require_whole_batches(transaction: Transaction, path: str) -> None:
-    """Raises HistoryError for a failed `executemany`, unless its first executions are surely undone too."""
+    """Raise HistoryError for a failed `executemany`, unless its earlier executions were definitely rolled back too."""
     statements = transaction.statements
     if transaction.outcome != "fail" or len(statements) == 1:
         for each in (each for each in statements if each.is_in_batch and each.outcome == "fail"):

@@ -1,9 +1,9 @@
-"""Finds the kind of a statement of SQL by its first words, and splits it into its shape and its constants.
+"""Classifies an SQL statement by its first words, and splits it into its *shape* and its constants.
 
-    update t set v = 11 where id = ?        update t set v = :p0 where id = :p1        11, ?
+    update t set v = 11 where id = ?        update t set v = ? where id = ?        11, ?
 
-A long log has few shapes, so `sql_parser` has little to do. This module looks at every file that may be a log of
-statements, and therefore does not load the parser.
+Even a long log has few shapes, so `sql_parser` runs rarely. This module inspects every file that may be a statement
+log, and therefore does not import the parser.
 """
 
 import re
@@ -27,13 +27,13 @@ _CONSTANT: Final = re.compile(
          | \?\d* | \$\d+ | %s\b | %\(\w+\)s | (?<![:@\w]) [:@]\w+ )""",
     re.VERBOSE,
 )
-"""A literal without its sign, or the placeholder of a parameter in one of the styles of drivers."""
+"""Matches an unsigned literal, or a parameter placeholder in any driver's style."""
 
 _QUERY: Final = re.compile(
     r"\s*(?:(?P<scan>select\b.*?\bfrom\b)|(?P<w>insert\b.*?\binto\b|update\b.*?\bset\b)|(?P<delete>delete\s+from\b))",
     re.IGNORECASE | re.DOTALL,
 )
-"""The beginning of a statement that reads or changes rows. The groups have the names of its kinds."""
+"""Matches the start of a statement that reads or changes rows. Each group is named after a statement kind."""
 _REDEFINITION: Final = (
     r"rename|modify|change|alter (?:column )?\S+ (?:set data )?type|(?:set|drop) default|drop column"
     r"|on (?:delete|update) (?:cascade|set)|(?:drop|truncate|exchange) partition"
@@ -57,7 +57,7 @@ _AUTOCOMMIT: Final = (
 
 
 def kind_of(text: str) -> str | None:
-    """The kind of a statement; None if the text is no SQL that is known."""
+    """Return the statement's kind, or None if it is not recognized as SQL."""
     if query := _QUERY.match(without_comments(text)):
         return query.lastgroup
     shape, _ = split(text)
@@ -74,7 +74,7 @@ def split(text: str) -> tuple[str, list[str]]:
 
 
 def constants_of(tokens: list[str], parameters: Any) -> list[Value]:
-    """The values of these constants, with the parameters in their places. Raises HistoryError."""
+    """Evaluate the constant tokens, substituting parameters for placeholders. Raises HistoryError."""
     if "".join(tokens).isdecimal():
         return [*map(int, tokens)]
     are_listed = type(parameters) is list and len(parameters) == len(tokens) and {"?", "%s"}.issuperset(tokens)
@@ -94,7 +94,7 @@ def _kind_of_shape(shape: str) -> str | None:
 
 
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
-    places, is_format = count(), any(token[0] == "%" for token in tokens)
+    positions, is_format = count(), any(token[0] == "%" for token in tokens)
     for token in tokens:
         if token[0].isdecimal() and "." in token and Decimal(token) != Decimal(repr(float(token))):
             yield f"Decimal('{token}')"  # it keeps its digits until the type of its column is settled
@@ -102,11 +102,11 @@ def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
             yield constant_of(token.replace("%%", "%") if is_format else token)
         else:
             name = "" if token == "%s" else token[2:-2] if token[0] == "%" else token[1:]
-            yield _parameter(parameters, token, name or str(next(places) + 1))
+            yield _parameter(parameters, token, name or str(next(positions) + 1))
 
 
 def _parameter(parameters: Any, token: str, name: str) -> Value:
-    """The parameter of this name, or of this number from 1."""
+    """Look up a parameter by name, or by its position from 1."""
     if isinstance(parameters, dict):
         value = parameters.get(name, parameters.get(token, ()))
     else:

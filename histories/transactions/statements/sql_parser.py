@@ -1,4 +1,4 @@
-"""Makes a `Query` of the tree that sqlglot parses. A clause that is not listed here is refused."""
+"""Converts sqlglot's syntax trees to `Query` and `Definition` objects. Any clause not listed here is rejected."""
 
 import logging
 import re
@@ -24,7 +24,7 @@ from .sql import without_comments
 logging.getLogger("sqlglot").addHandler(logging.NullHandler())  # else it prints each statement that it cannot parse
 
 _DIALECTS: Final = ("sqlite", "postgres", "mysql")
-"""A log does not name its engine. The first dialect takes the quotes of all others, and reserves the fewest words."""
+"""The dialects to try, since a log does not name its engine. SQLite's accepts all quotes and reserves few words."""
 
 _CLAUSES: Final[dict[type, set[str]]] = {
     exp.Select: {"expressions", "from_", "where", "order", "limit", "offset", "locks", "hint"},
@@ -58,14 +58,14 @@ _HARMLESS: Final = (
     r"(?:pg|txid|sqlite|current|last|tidb)_\w+|\w*(?:version|timestamp|sleep)|now|connection_id|database|schema|user"
     r"|(?:total_)?changes|row_count|found_rows|(?:next|curr|last|set)val|set_config|(?:get|release)_lock|to_reg\w+"
 )
-"""The functions of engines that change no row, besides those that sqlglot knows."""
+"""Built-in functions that change no row, in addition to the ones that sqlglot knows."""
 
 _Test = tuple[exp.Expression, str, Sequence[int]]
-"""A column or its remainder, a sign, and the places of constants."""
+"""A column or its remainder, a comparison operator, and the places of the constants."""
 
 
 def query_of(shape: str) -> Query | None:
-    """The query of a shape; None if it uses no table of the user. Raises HistoryError if it is not understood."""
+    """Parse a statement's shape. Return None if it uses no user table. Raises HistoryError if it is unsupported."""
     places = count()
     text = re.sub(r"\?", lambda _: f" :p{next(places)} ", shape.replace("%%", "%"))
     tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
@@ -86,9 +86,10 @@ def definition_of(text: str) -> Definition | None:
     if not re.match(r"(?i)\s*create\s[\w\s]*?\btable\b[^(]*\(", text):
         return None
     depths = accumulate((each == "(") - (each == ")") for each in re.sub(LITERAL, lambda m: " " * len(m[0]), text))
-    end = next((place for place, depth in enumerate(depths) if not depth and text[place] == ")"), len(text))
+    end = next((offset for offset, depth in enumerate(depths) if not depth and text[offset] == ")"), len(text))
     has_index = re.search(r"(?i),\s*(?:key|index)\b[\s\w`]*\(\s*[a-z`]", text)  # else `key` is the name of a column
-    tree = _tree(text[: end + 1], _DIALECTS[::-1] if has_index else _DIALECTS)  # each engine has options of its own
+    # Table options after the column list are engine-specific, so they are cut off.
+    tree = _tree(text[: end + 1], _DIALECTS[::-1] if has_index else _DIALECTS)
     return _definition(tree.this) if tree and isinstance(tree.this, exp.Schema) else None
 
 
@@ -101,7 +102,7 @@ def emptied_by(text: str) -> list[str] | None:
 
 
 def _tree(text: str, dialects: Sequence[str]) -> Any:
-    """The tree of the one statement in a text; None if no dialect has it."""
+    """Parse a single statement with the first dialect that accepts it, or return None."""
     for dialect in dialects:
         with suppress(SqlglotError, RecursionError):
             trees = [*filter(None, sqlglot.parse(text, read=dialect))]
@@ -176,10 +177,10 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
         counted = nodes[0].this
         if isinstance(counted, exp.Star) or _place(counted) is not None:
             return {"is_count": True}
-    shown = [STAR if each.is_star else "" if _place(each) is not None else _column(each) for each in nodes]
-    if None in shown or (STAR in shown and len(shown) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
+    columns = [STAR if each.is_star else "" if _place(each) is not None else _column(each) for each in nodes]
+    if None in columns or (STAR in columns and len(columns) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
         raise _refusal("it selects something other than columns")
-    return {"shown": tuple(shown), "labels": tuple(each.alias_or_name.lower() for each in items)}
+    return {"shown": tuple(columns), "labels": tuple(each.alias_or_name.lower() for each in items)}
 
 
 def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
@@ -189,9 +190,12 @@ def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
 def _order_and_limit(tree: Any) -> dict[str, Any]:
     parts: dict[str, Any] = {}
     if order := tree.args.get("order"):
-        first, meant = order.expressions[0], {each.alias.lower(): _column(each.unalias()) for each in tree.expressions}
+        first, aliases = (
+            order.expressions[0],
+            {each.alias.lower(): _column(each.unalias()) for each in tree.expressions},
+        )
         name = _column(first.this)
-        parts |= {"order": (name and meant.get(name, name)) or "", "descends": bool(first.args.get("desc"))}
+        parts |= {"order": (name and aliases.get(name, name)) or "", "descends": bool(first.args.get("desc"))}
     for name in ("limit", "offset"):
         if clause := tree.args.get(name):
             parts[name] = _needed_place(clause.args.get("expression") or clause.args.get("count"))
@@ -270,7 +274,7 @@ def _constants_of(node: Any) -> tuple[int, ...]:
 
 
 def _tests(node: Any) -> list[_Test]:
-    """The comparisons of one column with constants that mean the same as a condition; none if there are no such."""
+    """Rewrite a condition as a conjunction of comparisons of one column with constants, or return [] if impossible."""
     if isinstance(node, exp.Not) or node.args.get("negate"):
         match _tests(node.this.unnest()) if isinstance(node, exp.Not) else _plain_tests(node):
             case [(subject, "=", places)] if not node.find(exp.NullSafeEQ):
@@ -288,17 +292,17 @@ def _plain_tests(node: Any) -> list[_Test]:
     if isinstance(node, exp.Is) and isinstance(node.expression, exp.Null):
         return [(node.this.unnest(), "=", [NULL_PLACE])] if _column(node.this) else []
     if isinstance(node, exp.In) and node.expressions:
-        found = [(node.this, "=", node.expressions)]
+        comparisons = [(node.this, "=", node.expressions)]
     elif isinstance(node, exp.Between) and not node.args.get("symmetric"):
-        found = [(node.this, ">=", [node.args["low"]]), (node.this, "<=", [node.args["high"]])]
+        comparisons = [(node.this, ">=", [node.args["low"]]), (node.this, "<=", [node.args["high"]])]
     elif sign := _SIGNS.get(type(node)):
         is_mirrored = _place(node.left) is not None
-        found = [
+        comparisons = [
             (node.right, _MIRRORED.get(sign, sign), [node.left]) if is_mirrored else (node.left, sign, [node.right])
         ]
     else:
         return []
-    tests: list[Any] = [(subject.unnest(), sign, [*map(_place, operands)]) for subject, sign, operands in found]
+    tests: list[Any] = [(subject.unnest(), sign, [*map(_place, operands)]) for subject, sign, operands in comparisons]
     return [] if any(None in places for _, _, places in tests) else tests
 
 
@@ -327,7 +331,7 @@ def _definition(schema: Any) -> Definition:
         defaults,
         frozenset(name for name, column in columns.items() if column.find(*changing)),
         frozenset(_name(table) for each in cascades for table in each.find_all(exp.Table)),
-        {name: _kind_of_type(found) for name, column in columns.items() if (found := column.args.get("kind"))},
+        {name: _kind_of_type(declared) for name, column in columns.items() if (declared := column.args.get("kind"))},
         len({*map(_columns_of_key, keys)}) > 1,
         schema.this.name,
     )
@@ -350,8 +354,8 @@ def _columns_of_key(key: Any) -> tuple[str, ...]:
 
 def _default(column: Any) -> Value:
     """The value of a column that an insert leaves out; None if the engine chooses it."""
-    if given := column.find(exp.DefaultColumnConstraint):
-        text = given.this.unnest().sql()
+    if constraint := column.find(exp.DefaultColumnConstraint):
+        text = constraint.this.unnest().sql()
         return NULL if text == "NULL" else constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
     is_chosen = column.find(*_NEVER_NULL) or any(
         "serial" in each.sql().lower() for each in column.find_all(exp.DataType)

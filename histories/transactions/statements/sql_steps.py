@@ -1,4 +1,4 @@
-"""Converts statements of SQL and their answers to the steps of transactions."""
+"""Converts SQL statements and their responses to transaction steps."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -36,68 +36,75 @@ from .table_setup import definitions_in, without_setup
 
 
 def add_steps(statements: list[Statement], draft: MappingBuilder, path: str) -> str:
-    """Give each statement its outcome and its steps. One with several sets of parameters becomes several.
+    """Set each statement's outcome and steps, expanding one with several parameter sets into several statements.
 
-    Returns what the steps lack, if that could hide a violation. Raises HistoryError for a statement that does not show
-    what was done.
+    Returns a description of any omission that could hide a violation. Raises HistoryError if a statement's effect
+    cannot be determined.
     """
     undo_escapes(statements, draft)
-    with ErrorLocation(path) as blame:
-        executions = _answered(statements, draft, blame)
+    with ErrorLocation(path) as location:
+        executions = _answered(statements, draft, location)
         by_table: dict[str, list[Execution]] = defaultdict(list)
-        for each in without_setup(statements, executions, blame):
+        for each in without_setup(statements, executions, location):
             by_table[each.query.table].append(each)
-        _require_distinct(by_table, blame)
-        require_one_scope(statements, by_table, blame)
+        _require_distinct(by_table, location)
+        require_one_scope(statements, by_table, location)
         is_collated = has_collation(statements)
-        definitions, lacking = definitions_in(statements, by_table, blame), ""
-        for name, own in by_table.items():
-            table = _with_rows(definitions.get(name), own, draft, blame)
-            require_exact_comparisons(own, blame, is_collated=is_collated)
-            lacking = _choose_columns(table, definitions.get(name), own, draft, blame) or lacking
+        definitions, unchecked_reason = definitions_in(statements, by_table, location), ""
+        for name, table_executions in by_table.items():
+            table = _with_rows(definitions.get(name), table_executions, draft, location)
+            require_exact_comparisons(table_executions, location, is_collated=is_collated)
+            unchecked_reason = (
+                _choose_columns(table, definitions.get(name), table_executions, draft, location) or unchecked_reason
+            )
             table.is_plain = len(by_table) == len(table.key) == len(table.kept) == 1
-            _add_steps(table, own, draft, blame)
-    return lacking
+            _add_steps(table, table_executions, draft, location)
+    return unchecked_reason
 
 
-def _answered(statements: list[Statement], draft: MappingBuilder, blame: ErrorLocation) -> list[Execution]:
-    """Parse the statements, and read their answers."""
+def _answered(statements: list[Statement], draft: MappingBuilder, location: ErrorLocation) -> list[Execution]:
+    """Parse the statements, and read their responses."""
     parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
     batches: list[list[Execution] | None] = []
     for statement in in_time(statements):
         if statement.kind in STEPS or is_select_without_table(statement, draft.options):
-            blame.statement, (shape, tokens) = statement, split(statement.text)
-            query, given = parsed(shape), parameters and decoded(statement.request.get(parameters))
-            batches.append(_executions(statement, query, tokens, given) if query else [])
+            location.statement, (shape, tokens) = statement, split(statement.text)
+            query, arguments = parsed(shape), parameters and decoded(statement.request.get(parameters))
+            batches.append(_executions(statement, query, tokens, arguments) if query else [])
         else:
             batches.append(None)
     changes = (each for batch in batches if batch for each in batch if each.query.verb != SELECT)
-    answers = Answers(draft, statements, {constant for each in changes for constant in each.constants[:-1]})
+    responses = Answers(draft, statements, {constant for each in changes for constant in each.constants[:-1]})
     executions: list[Execution] = []
     expanded: list[Statement] = []
     for statement, batch in zip(statements, batches, strict=True):
         if batch == []:  # it uses no table, but an error may end its transaction
-            statement.kind = SCAN if answers.has_error(statement) else SETTING
-        answer = answers.read(statement)
+            statement.kind = SCAN if responses.has_error(statement) else SETTING
+        response = responses.read(statement)
         if batch and len(batch) > 1:
-            blame.statement = statement
-            _share(batch, answer)
+            location.statement = statement
+            _share(batch, response)
             expanded += (each.statement for each in batch)
         else:
             expanded.append(statement)
             for each in batch or ():
-                each.answer = answer
+                each.answer = response
         executions += batch or ()
-    answers.ask()
+    responses.ask()
     statements[:] = expanded
     return executions
 
 
-def _executions(statement: Statement, query: Query, tokens: list[str], given: Any) -> list[Execution]:
+def _executions(statement: Statement, query: Query, tokens: list[str], parameters: Any) -> list[Execution]:
     """An execution for each set of parameters, of which `executemany` has several."""
-    if given and query.verb != SELECT and isinstance(given, list | tuple) and isinstance(given[0], list | tuple | dict):
-        return [Execution(statement, query, _constants(query, tokens, each)) for each in given]
-    return [Execution(statement, query, _constants(query, tokens, given))]
+    if (
+        parameters
+        and query.verb != SELECT
+        and isinstance(parameters, list | tuple)
+        and isinstance(parameters[0], list | tuple | dict)
+    ):
+        return [Execution(statement, query, _constants(query, tokens, each)) for each in parameters]
+    return [Execution(statement, query, _constants(query, tokens, parameters))]
 
 
 def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
@@ -112,9 +119,9 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     return constants
 
 
-def _share(batch: Sequence[Execution], answer: StatementResult) -> None:
-    """Make a statement of each execution, with its share of the answer. Drivers give the sum of the counts."""
-    first, count, result = batch[0], answer.count, answer.result
+def _share(batch: Sequence[Execution], response: StatementResult) -> None:
+    """Split an `executemany` into statements, each with its share of the response. Drivers report the total count."""
+    first, count, result = batch[0], response.count, response.result
     if not first.query.shown and results.count_in(result) is not None:
         result = None  # DuckDB's row has the count of the last execution only
     has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
@@ -122,34 +129,34 @@ def _share(batch: Sequence[Execution], answer: StatementResult) -> None:
     is_even = count in (None, 0, share * len(batch)) or (first.query.verb == INSERT and count == share)
     if first.statement.outcome == "ok" and not (is_even and (has_row_each or not result)):
         raise HistoryError(UNEVEN_BATCH)
-    for place, each in enumerate(batch):
+    for index, each in enumerate(batch):
         each.statement = replace(each.statement, is_in_batch=True)
-        each.answer = StatementResult(count and share, [result[place]] if has_row_each else None)
+        each.answer = StatementResult(count and share, [result[index]] if has_row_each else None)
 
 
-def _require_distinct(by_table: dict[str, list[Execution]], blame: ErrorLocation) -> None:
+def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocation) -> None:
     """Raises HistoryError if a table is named both with a schema and without one."""
     for name, own in by_table.items():
         if (short := name.partition(".")[2]) in by_table:
-            blame.statement = own[0].statement
+            location.statement = own[0].statement
             raise HistoryError(f"{name} and {short} may be one table or two: name the schema in all statements")
 
 
 def _with_rows(
-    definition: Definition | None, executions: Sequence[Execution], draft: MappingBuilder, blame: ErrorLocation
+    definition: Definition | None, executions: Sequence[Execution], draft: MappingBuilder, location: ErrorLocation
 ) -> Table:
-    """The table of these executions, which get it and the rows of their results."""
-    table = table_of(definition, executions, blame)
+    """Build the table, and set each execution's `table`, `rows` and `only_key`."""
+    table = table_of(definition, executions, location)
     for each in executions:
-        blame.statement, each.table = each.statement, table
+        location.statement, each.table = each.statement, table
         results.read_result(each, draft)
     results.unify_types(executions)
     places_of_key = {query: query.where.places_of(table.key) for query in {each.query for each in executions}}
     for each in executions:
         if (places := places_of_key[each.query]) is not None:
             each.only_key = tuple(map(each.constants.__getitem__, places))
-    table.begins_empty = bool(definition or _has_inserts(executions)) and _with_older_row(executions, blame) is None
-    results.require_same_spelling(executions, blame)
+    table.begins_empty = bool(definition or _has_inserts(executions)) and _with_older_row(executions, location) is None
+    results.require_same_spelling(executions, location)
     return table
 
 
@@ -161,12 +168,12 @@ def _makes_keys(execution: Execution) -> bool:
     return execution.query.verb == INSERT or not execution.query.assigned.keys().isdisjoint(execution.table.key)
 
 
-def _with_older_row(executions: Sequence[Execution], blame: ErrorLocation) -> Execution | None:
+def _with_older_row(executions: Sequence[Execution], location: ErrorLocation) -> Execution | None:
     """The first execution that has found a row which the log does not insert."""
     table, inserted = executions[0].table, set[Key | None]((None,))
     for each in executions:
         if _makes_keys(each):
-            blame.statement = each.statement
+            location.statement = each.statement
             inserted.update(key for key, _, _ in written_by(each))
     for each in executions:
         if each.rows or (each.answer.count and each.query.verb != INSERT):
@@ -181,9 +188,9 @@ def _choose_columns(
     definition: Definition | None,
     executions: Sequence[Execution],
     draft: MappingBuilder,
-    blame: ErrorLocation,
+    location: ErrorLocation,
 ) -> str:
-    """Find the columns on which answers depend. Returns why some of them are not judged, if that is so."""
+    """Set `table.observed`. If some columns cannot be checked, return the reason, and otherwise ""."""
     queries = {each.query: each for each in executions}
     observed = {name for names in {tuple(each.rows[0]) for each in executions if each.rows} for name in names}
     observed |= {name for query in queries for name in query.where.tests}
@@ -194,38 +201,40 @@ def _choose_columns(
         observed |= {source for _, name, source in formulas if name in observed}
     if definition:
         for name in sorted(observed & definition.generated):
-            blame.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
+            location.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
             raise HistoryError(
                 f"the engine computes the column {name}, so it cannot be checked: select the other columns"
             )
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
-    lacking = ""
+    unchecked_reason = ""
     if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(draft) is False):
         advice = (
             "record the rows of `returning`" if table.begins_empty else "begin the log with the inserts of all rows"
         )
-        lacking = f"the values that updates computed for {table.name}.{min(computed)} are not checked ({advice})"
+        unchecked_reason = (
+            f"the values that updates computed for {table.name}.{min(computed)} are not checked ({advice})"
+        )
         for _ in formulas:
             computed |= {name for _, name, source in formulas if source in computed}
         observed -= computed
     table.observed = tuple(name for name in table.columns if name in observed and name not in table.key)
-    return lacking
+    return unchecked_reason
 
 
 def _returns(query: Query, column: str) -> bool:
     return column in query.shown or STAR in query.shown
 
 
-def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuilder, blame: ErrorLocation) -> None:
+def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuilder, location: ErrorLocation) -> None:
     is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
-    if not table.is_plain and not is_set_up and (older := _with_older_row(executions, blame)):
-        blame.statement = older.statement
+    if not table.is_plain and not is_set_up and (older := _with_older_row(executions, location)):
+        location.statement = older.statement
         advice = "begin the log with `create table` and the inserts of all rows"
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
     reads = Reads(table, possible := PossibleRows(table, executions))
     changes = Changes(reads, draft)
     for each in in_time(executions):
-        blame.statement = statement = each.statement
+        location.statement = statement = each.statement
         if each.query.verb != SELECT:
             statement.steps = tuple(changes.steps(each))
         elif each.query.is_count and statement.outcome == "ok":
@@ -237,14 +246,14 @@ def _add_steps(table: Table, executions: Sequence[Execution], draft: MappingBuil
             if each.query.order and len(each.rows) > 1:
                 results.doubt_order(each, draft)
             statement.steps = tuple(reads.steps(each, possible.with_keys(each, each.rows)))
-    _require_key(table, executions, blame)
+    _require_key(table, executions, location)
 
 
-def _require_key(table: Table, executions: Sequence[Execution], blame: ErrorLocation) -> None:
-    """Raises HistoryError if two rows share a key, and the log does not show that it is one.
+def _require_key(table: Table, executions: Sequence[Execution], location: ErrorLocation) -> None:
+    """Raise HistoryError if two rows share a value in a column that was only guessed to be the key.
 
-    Else the second insert is a violation. A column is a key if it is declared so, or has the name of a key. So is the
-    first of two, if it is used to look up single rows, or if no insert lists the columns.
+    With a known key, the second insert is a violation instead. A key is known if it is declared or has a conventional
+    name. So is the first of two columns, if it is used to look up single rows or if no insert lists the columns.
     """
     if table.has_primary_key is None and table.key:
         is_usual = any(each.only_key for each in executions) or not any(each.query.named for each in executions)
@@ -261,7 +270,7 @@ def _require_key(table: Table, executions: Sequence[Execution], blame: ErrorLoca
                 present.discard(register)
             elif f == WRITE and _makes_keys(each):
                 if register in present:
-                    blame.statement = each.statement
+                    location.statement = each.statement
                     advice = "list the key first, or begin the log with a `create table` that has the primary key"
                     raise HistoryError(f"two rows have the same {table.key[0]}, so it may not be the key: {advice}")
                 present.add(register)

@@ -1,4 +1,4 @@
-"""A statement of a log: as it was recorded, and with the steps of a transaction that it stands for."""
+"""A logged statement: its recorded fields, and the transaction steps derived from them."""
 
 from typing import Any, Final
 
@@ -39,18 +39,18 @@ class Statement(Struct, gc=False):
     return_: int | None
     request: Record
     response: Record | None
-    """The record with the answer, which may be the request itself; None if no answer came."""
+    """The response record, which may be the request record itself, or None if no response arrived."""
     outcome: Outcome = "ok"
     error: str | None = None
     steps: tuple[Any, ...] = ()
     has_tag: bool = False
-    """Whether its count is from a tag of PostgreSQL, such as `UPDATE 0`."""
+    """Whether its row count comes from a PostgreSQL command tag, such as `UPDATE 0`."""
     is_uncounted: bool = False
     """Whether it is an update or a delete of one key that does not say whether it found the row."""
     is_in_batch: bool = False
-    """Whether it is one of the executions of an `executemany`, which share their answer."""
+    """Whether it is one execution of an `executemany`, which has a single response."""
     duplicate: Value = None
-    """The key of an insert that was refused because its row was there."""
+    """The key of an insert that failed with a duplicate key error."""
 
 
 class ErrorLocation:

@@ -16,11 +16,11 @@ Row: TypeAlias = dict[str, Value]
 """Some cells of a row, by the names of their columns."""
 
 PRESENT: Final = True
-"""The value of a register that only shows that its row is there."""
+"""The value of a register that records only that its row exists."""
 
 
 class Table(Struct):
-    """What the log shows of a table. A column whose name it does not show has its number as a name."""
+    """A table's schema, as far as the log shows it. A column with an unknown name is named by its number."""
 
     name: str
     columns: tuple[str, ...]
@@ -34,13 +34,13 @@ class Table(Struct):
     begins_empty: bool = False
     """Whether all rows come from the inserts in the log."""
     observed: tuple[str, ...] = ()
-    """The other columns on whose values some answer depends."""
+    """The non-key columns whose values affect some response."""
     is_plain: bool = False
     """Whether each row is one register."""
 
     @property
     def kept(self) -> tuple[str, ...]:
-        """The columns that have registers. There is at least one, to show which rows are there."""
+        """The columns that have registers. There is at least one, to track which rows exist."""
         return self.observed or (next((each for each in self.columns if each not in self.key), ""),)
 
     def register(self, key: Key, column: str) -> Value:

@@ -18,19 +18,25 @@ def without_setup(
     statements: Sequence[Statement], executions: Sequence[Execution], blame: ErrorLocation
 ) -> list[Execution]:
     """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
-    place = dict(zip(map(id, statements), count()))
+    position_of = dict(zip(map(id, statements), count()))
     by_table: dict[str, list[Execution]] = defaultdict(list)
     for each in executions:
         by_table[each.query.table].append(each)
     for own in by_table.values():
-        while own and _clears(own[0]) and _precedes_test(own, statements[place[id(own[0].statement)] :]):
+        while own and _clears(own[0]) and _precedes_test(own, statements[position_of[id(own[0].statement)] :]):
             own.pop(0).statement.kind = SETTING
         if own and _clears(own[-1]) and own[-1].answer.count is None and not own[-1].answer.result:
             own.pop().statement.kind = SETTING
-    spans = {name: (place[id(own[0].statement)], place[id(own[-1].statement)]) for name, own in by_table.items() if own}
-    for at, blame.statement in ((at, each) for at, each in enumerate(statements) if each.kind == RESET):
+    spans = {
+        name: (position_of[id(own[0].statement)], position_of[id(own[-1].statement)])
+        for name, own in by_table.items()
+        if own
+    }
+    for position, blame.statement in (
+        (position, each) for position, each in enumerate(statements) if each.kind == RESET
+    ):
         names = emptied_by(blame.statement.text)
-        if any(first < at < last for name, (first, last) in spans.items() if names is None or name in names):
+        if any(first < position < last for name, (first, last) in spans.items() if names is None or name in names):
             raise HistoryError("this statement removes all rows: use a separate file for each test")
     return [each for each in executions if each.statement.kind != SETTING]
 
@@ -48,12 +54,12 @@ def definitions_in(
             blame.statement = each
             if re.search(r"(?i)\bon\s+conflict\s+(?:replace|ignore|rollback)\b", each.text):
                 raise HistoryError("with `on conflict`, an insert may do something else: declare the table without it")
-            if (found := definition_of(each.text)) is None:
+            if (parsed := definition_of(each.text)) is None:
                 continue
-            if (other := definitions.get(found.table, found).spelling) != found.spelling:
-                raise HistoryError(f"{other} and {found.spelling} may be one table or two: use a unique name for each")
-            if found.table not in used:
-                definitions[found.table] = found
+            if (other := definitions.get(parsed.table, parsed).spelling) != parsed.spelling:
+                raise HistoryError(f"{other} and {parsed.spelling} may be one table or two: use a unique name for each")
+            if parsed.table not in used:
+                definitions[parsed.table] = parsed
     for name, definition in definitions.items():
         if name not in by_table:
             continue

@@ -1,6 +1,6 @@
-"""The reads of a transaction that did not commit, as a transaction that only reads.
+"""Extracts the reads of an uncommitted transaction as a read-only transaction.
 
-Isolation levels speak only of committed transactions. But the script in a bug report often ends at the wrong read, or
+Isolation levels constrain only committed transactions, but a bug report's script often stops at the anomalous read, or
 rolls back after it.
 """
 
@@ -18,9 +18,9 @@ class _Contradiction(Exception):  # noqa: N818
 
 
 def reads_of(steps: Sequence[Any]) -> tuple[Any, ...]:
-    """The reads without what the transaction had written itself.
+    """Return the reads, excluding the transaction's own writes from them.
 
-    If a read contradicts such a write, these are all steps, so that the checker finds the contradiction.
+    If a read contradicts such a write, return all steps instead, so that the checker finds the contradiction.
     """
     own = _OwnWrites()
     reads: list[Any] = []
@@ -51,7 +51,7 @@ class _OwnWrites:
             self.values[key] = value
 
     def read_without(self, f: str, key: Value, found: Any) -> list[Any]:
-        """The read of one key, or none if it only shows a write of the transaction."""
+        """Return the read without the transaction's own appends, or no step if it only saw the transaction's write."""
         if key in self.values:
             written = self.values[key]
             _require(
@@ -64,24 +64,30 @@ class _OwnWrites:
         return [(f, key, found)]
 
     def scan_without(self, bounds: Any, rows: Any) -> list[Any]:
-        """The scan with a predicate that leaves out the keys which the transaction has written, if it has others."""
-        own = [*self.values, *self.appended]
-        if not own or len(bounds) not in (2, 3) or not all(isinstance(row, tuple) and len(row) == 2 for row in rows):
+        """Return the scan with the transaction's own keys removed from its predicate and rows. It may be dropped
+        entirely.
+        """
+        own_keys = [*self.values, *self.appended]
+        if (
+            not own_keys
+            or len(bounds) not in (2, 3)
+            or not all(isinstance(row, tuple) and len(row) == 2 for row in rows)
+        ):
             return [(SCAN, bounds, rows)]
         low, high, where = (*bounds, "")[:3]
-        if isinstance(low, tuple) and high == (*low, 0) and not rows:  # of one cell
+        if isinstance(low, tuple) and high == (*low, 0) and not rows:  # a scan of a single cell
             _require(self.values.get(low) is None or not _matches(where, low, self.values[low]))
             return [] if low in self.values else [(SCAN, bounds, rows)]
-        found = {str(key): value for key, value in rows}  # the names in an object of JSON are texts
-        _require(len(found) == len(rows))
+        returned = {str(key): value for key, value in rows}  # JSON object keys are strings.
+        _require(len(returned) == len(rows))
         for key, written in self.values.items():
             matches = written is not None and _matches(where, key, written)
-            if str(key) in found:
-                _require(found[str(key)] == written and matches is not False)
+            if str(key) in returned:
+                _require(returned[str(key)] == written and matches is not False)
             else:
                 _require(not (matches and _is_within(low, key, high)))
-        others = " and ".join(filter(None, (where, *(f"key <> {literal_of(key)}" for key in own))))
-        names = {*map(str, own)}
+        others = " and ".join(filter(None, (where, *(f"key <> {literal_of(key)}" for key in own_keys))))
+        names = {*map(str, own_keys)}
         return [(SCAN, (low, high, others), tuple(row for row in rows if str(row[0]) not in names))]
 
 

@@ -17,7 +17,7 @@ from .statement import READ, WRITE, Statement
 
 
 def settle(transactions: Sequence[Transaction], draft: MappingBuilder, path: str) -> None:
-    """Remove the write from each such change that found no row. Raises HistoryError if the log does not show it."""
+    """Drop the steps of each uncounted change that found no row. Raises HistoryError if this cannot be determined."""
     uncounted = [(each, statement) for each in transactions for statement in each.statements if statement.is_uncounted]
     if not uncounted or ROWS_FOUND.given(draft):
         return
@@ -34,7 +34,7 @@ def settle(transactions: Sequence[Transaction], draft: MappingBuilder, path: str
 
 
 class _Rows:
-    """The evidence in a log about when each row was there."""
+    """The log's evidence of when each row existed."""
 
     def __init__(self, transactions: Sequence[Transaction]) -> None:
         self.writes: Counter[tuple[Value, Value]] = Counter()
@@ -73,7 +73,7 @@ class _Rows:
         others = (each for each in self.deletes[key] if each is not statement)
         if any(_begin(each) <= _end(statement) for each in others):
             return None
-        if key not in self.inserted:  # then a row that somebody has read was there at first
+        if key not in self.inserted:  # If the row was read but never inserted, it existed from the start.
             return True if key in self.keys_seen else None
         return True if self.inserted[key] < _begin(transaction.statements[0]) else None
 
@@ -92,7 +92,7 @@ def _presence(key: Value, transaction: Transaction, until: Statement) -> Iterato
 
 
 def _begin(statement: Statement) -> float:
-    """The call of a statement. Without times, its line stands in for the call and for the return."""
+    """Return the statement's start time, or its line number if the log has no times."""
     return statement.line if statement.call is None else statement.call
 
 
