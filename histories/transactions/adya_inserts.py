@@ -16,19 +16,19 @@ from .session_files import request_of
 
 
 def as_transactions(history: History) -> History:
-    """The history with a scan and a write for each insert if it is of this test, else the history itself."""
+    """Rewrite each insert as a scan and a write. A history of any other workload is returned unchanged."""
     if {f for f, _ in history.counts} != {"insert"} or not all(map(_parts, history)):
         return history
-    found = history.with_operations(map(_transaction, history))
+    converted = history.with_operations(map(_transaction, history))
     settled = history.reading and replace(history.reading, questions=(), names={}, answers={})
     warnings = (each for each in history.warnings if not each.startswith("the file does not"))
-    return found.with_source(reading=settled, file=None).with_warnings(warnings)
+    return converted.with_source(reading=settled, file=None).with_warnings(warnings)
 
 
 def _parts(operation: Operation) -> tuple[int, str, int] | None:
     """The key, the table and the id of the row."""
-    given: Any = operation.input if operation.key is None else (operation.key, operation.input)
-    match given:
+    value: Any = operation.input if operation.key is None else (operation.key, operation.input)
+    match value:
         case (int(key), (int(row), None)):
             return key, "a", row
         case (int(key), (None, int(row))):

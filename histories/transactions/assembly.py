@@ -1,4 +1,4 @@
-"""Puts transactions into columns, one after the other, as their answers come."""
+"""Builds the `Transactions` columns incrementally. See `columns.py` for their meanings."""
 
 from array import array
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
@@ -25,7 +25,7 @@ from .problems import Problem
 
 
 class Assembly:
-    """Transactions that are being read. `begin` them in the order of their calls, `add` the steps of each once."""
+    """Collects transactions. Call `begin` in invocation order, then `end` and `add` once for each."""
 
     def __init__(self, registers: Collection[Hashable] = frozenset()) -> None:
         """`registers` are the keys that are written whole. All others are lists."""
@@ -43,16 +43,16 @@ class Assembly:
         self.odd = array("i")
         self.keys: dict[Hashable, int] = {}
         self.found: list[list[Hashable]] = []
-        """Of each list the elements in their order, of each register the values in the order in which they came."""
+        """Per key: a list's elements in order, or a register's values in order of first appearance."""
         self.slots: list[dict[Hashable, int] | None] = []
-        """Of each register the number of each value; None of a list."""
+        """Per key: a register's version number for each value, or None for a list."""
         self.revisions: dict[tuple[int, int], Value] = {}
         self.written: list[tuple[int, int, Hashable]] = []
-        """Transaction, step, element: appends."""
+        """(transaction, step, element) for each append."""
         self.open: list[tuple[int, int, AmbiguousRead]] = []
 
     def begin(self, process: int, call: int) -> int:
-        """The number of a transaction that is called then."""
+        """Start a transaction at the event position `call`, and return its number."""
         self.process.append(process)
         self.outcome.append(INFO)
         self.call.append(call)
@@ -62,15 +62,15 @@ class Assembly:
         return len(self.process) - 1
 
     def end(self, transaction: int, outcome: int, position: int) -> None:
-        """Its outcome is known then."""
+        """Record the outcome, and the return position unless the outcome is unknown."""
         self.outcome[transaction] = outcome
         if outcome != INFO:
             self.return_[transaction] = position
 
     def add(self, t: int, steps: Iterable[Sequence[Any]]) -> None:
-        """The steps of a transaction whose outcome is known, in canonical form; what a list holds is a list."""
-        keys, found, registers, key_column = self.keys, self.found, self.registers, self.key
-        kinds, places, written = self.kind, self.place, self.written
+        """Add a transaction's steps, after `end`. Values must be canonical, and a read of a list must be a `list`."""
+        keys, values_by_key, registers, key_column = self.keys, self.found, self.registers, self.key
+        kinds, place_column, written = self.kind, self.place, self.written
         slots: Any = self.slots
         ok = self.outcome[t] == OK
         self.first[t] = len(kinds)
@@ -79,10 +79,10 @@ class Assembly:
             if f not in READS:
                 k = keys[key] if key in keys else self._new_key(key)
                 if key in registers:
-                    places.append(self._slot(k, value))
+                    place_column.append(self._slot(k, value))
                 else:
                     written.append((t, len(kinds), value))
-                    places.append(0)
+                    place_column.append(0)
                 kinds.append(WRITE)
                 key_column.append(k)
             elif ok:
@@ -93,33 +93,33 @@ class Assembly:
                 elif key in registers:
                     place = 0 if value is None else slots[k].get(value) or self._slot(k, value)
                 elif value:
-                    place, order = len(value), found[k]
+                    place, order = len(value), values_by_key[k]
                     if place <= len(order):
                         if order[:place] != value:
                             place = self._incompatible(t)
                     elif value[: len(order)] == order:
-                        found[k] = value
+                        values_by_key[k] = value
                     else:
                         place = self._incompatible(t)
-                places.append(place)
+                place_column.append(place)
                 kinds.append(READ)
                 key_column.append(k)
         self.last[t] = len(kinds)
 
     def give(self, key: Hashable, value: Hashable, version: Value) -> None:
-        """The database says which version of a register the value is."""
+        """Record the version that the database reported for a register's value."""
         k = self.keys[key]
         self.revisions.setdefault((k, self._slot(k, value)), version)
 
     def _new_key(self, key: Hashable) -> int:
-        """The number of a key that was not used before."""
+        """Register a new key, and return its number."""
         self.keys[key] = len(self.found)
         self.found.append([])
         self.slots.append({} if key in self.registers else None)
         return len(self.found) - 1
 
     def _slot(self, k: int, value: Hashable) -> int:
-        """The number of a register's value."""
+        """Return the version number of a register's value, assigning the next one if the value is new."""
         slots = self.slots[k]
         assert slots is not None
         if value not in slots:
@@ -142,7 +142,7 @@ class Assembly:
         steps_of: Callable[[int], Sequence[Step]],
         rows: Sequence[int] | None = None,
     ) -> Transactions:
-        """All of them, once every step was added."""
+        """Resolve each version's writer and return the columns. Call this after adding all steps."""
         names = list(self.keys)
         versions = array("i", [0])
         for order in self.found:
@@ -176,34 +176,34 @@ class Assembly:
         )
 
     def _place_appends(self, versions: "array[int]", writers: "array[int]") -> None:
-        """Find out where in its list each append is."""
-        where: list[dict[Hashable, int]] = []
+        """Find each append's position in its list, and record it as that version's writer."""
+        positions_by_key: list[dict[Hashable, int]] = []
         for k, order in enumerate(self.found if self.written else ()):
-            places = {element: place for place, element in enumerate(order, 1)} if self.slots[k] is None else {}
-            where.append(places)
+            positions = {element: place for place, element in enumerate(order, 1)} if self.slots[k] is None else {}
+            positions_by_key.append(positions)
         key, place, outcome = self.key, self.place, self.outcome
         for t, step, element in self.written:
             k = key[step]
-            at = where[k].get(element)
-            if at is not None:
-                place[step] = at
-                version = versions[k] + at - 1
+            position = positions_by_key[k].get(element)
+            if position is not None:
+                place[step] = position
+                version = versions[k] + position - 1
                 if writers[version] == UNWRITTEN and outcome[t] != FAIL:
                     writers[version] = t
                 else:
                     self._write(version, t, step, writers)
-        for k, places in enumerate(where):
-            if len(places) < len(self.found[k]) and self.slots[k] is None:
-                self._find_duplicates(k, places, versions[k], writers)
+        for k, positions in enumerate(positions_by_key):
+            if len(positions) < len(self.found[k]) and self.slots[k] is None:
+                self._find_duplicates(k, positions, versions[k], writers)
 
-    def _find_duplicates(self, k: int, places: Mapping[Hashable, int], base: int, writers: "array[int]") -> None:
-        """Look at elements that are in a list twice. If they were appended twice, nobody knows by whom."""
-        for place, element in enumerate(self.found[k], 1):
-            last = places[element]
-            if place != last:
+    def _find_duplicates(self, k: int, positions: Mapping[Hashable, int], base: int, writers: "array[int]") -> None:
+        """Handle elements that occur twice in a list: an anomaly if appended once, and ambiguous if appended twice."""
+        for position, element in enumerate(self.found[k], 1):
+            last = positions[element]
+            if position != last:
                 if writers[base + last - 1] >= 0:
                     self.odd.extend((Problem.DUPLICATE, writers[base + last - 1], k))
-                writers[base + place - 1] = AMBIGUOUS if writers[base + last - 1] != UNWRITTEN else UNWRITTEN
+                writers[base + position - 1] = AMBIGUOUS if writers[base + last - 1] != UNWRITTEN else UNWRITTEN
 
     def _place_writes(self, versions: "array[int]", writers: "array[int]") -> None:
         for t in self.standing:
@@ -213,9 +213,9 @@ class Assembly:
                     self._write(versions[k] + self.place[step] - 1, t, step, writers)
 
     def _write(self, version: int, t: int, step: int, writers: "array[int]") -> None:
-        """The transaction wrote the version. If several have, and not all but one of them failed, nobody knows who."""
-        before = writers[version]
-        if before == UNWRITTEN or (before >= 0 and self.outcome[before] == FAIL):
+        """Record a version's writer. It is ambiguous if more than one of its writes did not fail."""
+        previous_writer = writers[version]
+        if previous_writer == UNWRITTEN or (previous_writer >= 0 and self.outcome[previous_writer] == FAIL):
             writers[version] = t
         elif self.outcome[t] != FAIL:
             writers[version] = AMBIGUOUS
@@ -223,7 +223,7 @@ class Assembly:
 
 
 def original(value: Hashable) -> Value:
-    """The value whose canonical form it is."""
+    """Convert a value back from its canonical form."""
     if not isinstance(value, tuple):
         return cast("Value", value)
     kind, *rest = value

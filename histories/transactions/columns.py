@@ -24,10 +24,10 @@ INFO: Final = 2
 
 READ: Final = 0
 WRITE: Final = 1
-"""What a step is. An append is a write to a list."""
+"""Step kinds. An append is a write to a list."""
 
 LEFT_OUT: Final = "<left out>"
-"""The name of the read of a key that a scan did not return. No file has it."""
+"""The internal step name for a read of a key that a scan did not return. It never occurs in a file."""
 
 READS: Final = frozenset(("r", "read", LEFT_OUT))
 WRITES: Final = frozenset(("w", "write"))
@@ -36,7 +36,7 @@ DELETE: Final = "delete"
 SCAN: Final = "scan"
 EXISTS: Final = "exists"
 IF_EMPTY: Final = "w-if-empty"
-"""What recorders call them."""
+"""The recorded names of steps."""
 
 UNORDERED: Final = 0
 LIST: Final = 1
@@ -47,28 +47,37 @@ Step: TypeAlias = tuple[str, Value, Value]
 
 
 class Transactions(Struct, frozen=True, dict=True):
-    """The transactions of a history, in the order of their invocations.
+    """The transactions of a history in invocation order. `t` is a transaction number, and `k` a key number.
 
-    `call` and `return_` are positions in the order of events, NEVER where there is none. Transaction t has the steps
-    from `first[t]` until `last[t]`. `kind` of a step is READ or WRITE, `key` the number of its key, and `place` the
-    version: the first is 1, and 0 the one before all writes. In a list that is the length: `place` of a read says how
-    many elements were found, and that of an append where its element is, 0 if it was never read. A read whose elements
-    are in another order has -1, and so has an open read: `open` lists these, with their transactions and steps.
-
-    `writers` has the transaction that wrote each version, key by key: those of key k from `versions[k]` until
-    `versions[k + 1]`. Where nobody wrote it, it is UNWRITTEN, and AMBIGUOUS where several may have. `ordered` says of
-    each key whether its versions are in order: LIST or UNORDERED.
-
-    `steps_of(t)` gives the steps as they were recorded, `key_named(k)` the key itself, and `elements_of(k)` what its
-    versions hold. `standing` has the transactions in the order in which their steps stand. `rows` has the number of
-    each transaction among the operations of the history. `odd` has what was found while reading: the number of a
-    Problem, of a transaction, and of a step, one after the other. `envelopes` has times, nodes and errors.
-
-    `revisions` has the versions that the database reported, by key and place. `omitted` says why some steps are missing
-    from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent. If `expanded`,
-    `steps_of` has writes in place of deletes, and a read for each key that a scan covers. If there are scans, `items()`
-    gives the same transactions with reads of only the rows that they returned. `unsure` has the transactions of unknown
-    outcome whose reads are known. The columns lack these reads, which count only if the transaction committed.
+    Attributes:
+        call: Each transaction's invocation position in the event order.
+        return_: Its completion position, or NEVER.
+        first: The index of its first step.
+        last: The index after its last step.
+        standing: The transactions in the order in which their steps are stored.
+        kind: READ or WRITE, for each step.
+        key: Each step's key number.
+        place: Each step's version, from 1; 0 is the initial state. For a list, this is the length that a read saw, or
+            the position of an appended element (0 if it was never read). It is -1 for a read with an incompatible
+            order, and for a read in `open`.
+        versions: Key k owns `writers[versions[k] : versions[k + 1]]`.
+        writers: The transaction that wrote each version, or UNWRITTEN, or AMBIGUOUS if several may have.
+        ordered: LIST or UNORDERED, for each key.
+        odd: The anomalies found while reading, as flat (Problem, transaction, step) triples. For DUPLICATE, the third
+            number is the key.
+        steps_of: Returns a transaction's steps as they were recorded.
+        key_named: Returns the key with a given number.
+        elements_of: Returns the values of a key's versions.
+        rows: Each transaction's index among the history's operations.
+        envelopes: Times, nodes and errors.
+        revisions: The versions that the database reported, by (k, place).
+        omitted: Why some steps are missing from the columns. If set, no isolation level can be shown to hold.
+        coarse: Whether equal times count as concurrent.
+        expanded: Whether `steps_of` has writes instead of deletes, and a read for each key that a scan covers.
+        open: (transaction, step, read) for each read that several writes could explain.
+        items: If there are scans, returns the same transactions with reads of only the rows that they returned.
+        unsure: The indeterminate transactions whose reads are known. The columns omit these reads, which count only if
+            the transaction committed.
     """
 
     process: "array[int]"
@@ -121,4 +130,4 @@ class Transactions(Struct, frozen=True, dict=True):
 
 UNWRITTEN: Final = -1
 AMBIGUOUS: Final = -2
-"""What stands for the writer of a version that has none, or several."""
+"""Sentinels for a version with no writer, or with several."""

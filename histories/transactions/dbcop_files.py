@@ -42,43 +42,45 @@ class _File(msgspec.Struct):
 
 
 def read_json(path: str, data: bytes) -> History:
-    """The history in a JSON text. Raises HistoryError if the text has another structure."""
+    """Parse dbcop's JSON format. Raises HistoryError if it is malformed."""
     try:
-        found = msgspec.json.decode(data, type=_File | list[list[_Transaction]])
+        decoded = msgspec.json.decode(data, type=_File | list[list[_Transaction]])
     except msgspec.DecodeError as error:
         raise HistoryError(f"malformed dbcop history: {error}", path) from None
     return history_of(
         (
             number,
             "ok" if each.committed else "fail",
-            tuple((f[0].lower(), on.variable, on.version) for event in each.events for f, on in event.items()),
+            tuple(
+                (f[0].lower(), access.variable, access.version) for event in each.events for f, access in event.items()
+            ),
         )
-        for number, session in enumerate(found.data if isinstance(found, _File) else found)
+        for number, session in enumerate(decoded.data if isinstance(decoded, _File) else decoded)
         for each in session
     )
 
 
 def read_text(path: str, data: bytes) -> History:
-    """The history in dbcop's text notation. Raises HistoryError for a line that has something else."""
+    """Parse dbcop's text format. Raises HistoryError for a malformed line."""
     listed: list[Listed] = []
     session = 0
-    for number, whole in enumerate(data.decode(errors="replace").splitlines(), 1):
-        line = whole.partition("//")[0].strip()
+    for number, raw_line in enumerate(data.decode(errors="replace").splitlines(), 1):
+        line = raw_line.partition("//")[0].strip()
         if set(line) == {"-"}:
             session += 1
         elif rest := _TRANSACTION.sub("", line):
             raise HistoryError(f"{path}:{number}: expected a transaction such as [x:=1 y==2], not {rest[:40]!r}")
-        for found in _TRANSACTION.finditer(line):
+        for match in _TRANSACTION.finditer(line):
             steps = tuple(
                 ("w" if sign == ":=" else "r", key, None if value == "?" else int(value))
-                for key, sign, value in re.findall(_STEP, found["steps"])
+                for key, sign, value in re.findall(_STEP, match["steps"])
             )
-            listed.append((session, "fail" if found["aborted"] else "ok", steps))
+            listed.append((session, "fail" if match["aborted"] else "ok", steps))
     return history_of(listed)
 
 
 def read_binary(path: str) -> History:
-    """The history in a file `.bincode`. Raises HistoryError if the file cannot be read, or is not complete."""
+    """Read a `.bincode` file. Raises HistoryError if it is unreadable or truncated."""
     try:
         with open(path, "rb") as file:
             return without_zeros(list(_binary(file.read())))

@@ -17,17 +17,17 @@ from ..operation import Value
 from ..value import to_value
 
 TXN: Final = 1
-"""The number of the one function there is."""
+"""The value index of `txn`, the only operation name."""
 
 FORMATS: Final = {"ours": "splitbrain", "edn": "jepsen", "json": "elle"}
-"""By notation, the format that the rest of the text is in."""
+"""The file format for each notation, used to parse nemesis lines."""
 
 
 class Envelopes(msgspec.Struct, frozen=True):
-    """What is said of each operation: times in nanoseconds; `node` and `error` as numbers of `texts`, 0 for none.
+    """Per-transaction metadata. Times are in nanoseconds; `node` and `error` index `texts`, with 0 for none.
 
-    `asked(t)` and `answered(t)` give the input and the output of a transaction. Unless the file `has_times`, positions
-    stand in for them.
+    `asked(t)` and `answered(t)` decode a transaction's input and output. Unless the file `has_times`, event positions
+    are used as times.
     """
 
     invoked: "array[int]"
@@ -43,7 +43,7 @@ class Envelopes(msgspec.Struct, frozen=True):
     def columns(
         self, process: "array[int]", outcome: "array[int]", call: "array[int]", return_: "array[int]"
     ) -> Columns:
-        """The operations in columns, with those columns that the transactions have."""
+        """Combine the envelopes with these transaction columns into `Columns` with lazily decoded values."""
         size, first = len(process), TXN + len(self.texts)
         return Columns(
             process=process,
@@ -63,15 +63,15 @@ class Envelopes(msgspec.Struct, frozen=True):
 
 
 def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, has_times: bool) -> Envelopes:
-    """The envelopes from the columns of native code, and from the places in the text where values stand.
+    """Build the envelopes from the native reader's columns and byte ranges.
 
-    Native code has not checked errors, nodes and the events of the nemesis. Raises one of `NOT_PLAIN` for a bad one.
+    Native code has not validated errors, nodes or nemesis events. Raises one of `NOT_PLAIN` for an invalid one.
     """
     invoked, completed, node, error, *spans = columns
     inputs, outputs, texts, others = (array("q", each) for each in spans)
 
-    def value(span: "array[int]", place: int) -> Value:
-        text = data[span[2 * place] : span[2 * place + 1]]
+    def value(span: "array[int]", index: int) -> Value:
+        text = data[span[2 * index] : span[2 * index + 1]]
         if notation != "edn":
             return to_value(msgspec.json.decode(text)) if text else None
         form, *more = edn.read("", 1, text.decode()) or (None,)
@@ -98,21 +98,21 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
 
 
 def _nemesis(notation: str, lines: Sequence[bytes]) -> tuple[NemesisEvent, ...]:
-    """The events in the lines of the nemesis. Raises HistoryError unless each line is one."""
+    """Parse the nemesis lines. Raises HistoryError unless each is a nemesis event."""
     header = [b'{"format":"splitbrain","version":1}'] if notation == "ours" else []
-    found = read("", b"\n".join((*header, *lines, b"")), FORMATS[notation], {})
-    if found.warnings or len(found):
+    history = read("", b"\n".join((*header, *lines, b"")), FORMATS[notation], {})
+    if history.warnings or len(history):
         raise HistoryError("malformed nemesis event")
-    return found.nemesis
+    return history.nemesis
 
 
 def _after_txn(column: "array[int]") -> "array[int]":
-    """The numbers of texts among all values, where the name of the function comes before them."""
+    """Convert indices into `texts` to indices into `_Values`, where `txn` precedes the texts."""
     return array("i", [number and TXN + number for number in column]) if any(column) else column
 
 
 class _Values(Sequence[Value]):
-    """None, the name of the function, texts, inputs, outputs."""
+    """A lazy value table: None, `txn`, the texts, the inputs, and then the outputs."""
 
     def __init__(self, envelopes: Envelopes) -> None:
         self.envelopes = envelopes

@@ -1,4 +1,4 @@
-"""Chooses the reader for a file of transactions: a quick one if the text is plain, or that of another checker."""
+"""Detects files of transactions, and chooses their reader: native, general, SQL log, or another checker's format."""
 
 import re
 from collections import Counter
@@ -21,11 +21,11 @@ from ..source import Source
 from .columns import Transactions
 
 BEGINNING = 1 << 16
-"""How many bytes of a file show whether it may hold transactions."""
+"""The number of leading bytes used to detect transactions."""
 
 
 def read(name: str, data: bytes, options: Options) -> History | None:
-    """The history in the bytes of a file; None if their beginning shows no transactions. Raises HistoryError."""
+    """Read a transaction history, or return None if the start of the data shows none. Raises HistoryError."""
     begin = data[:BEGINNING]
     if not options and (reader := reader_of_sessions(name, begin)):
         return reader(name, data)
@@ -42,7 +42,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
 
 
 def refuse_log_without_results(name: str, data: bytes) -> None:
-    """Raises HistoryError for the log of PostgreSQL or MariaDB, or SQLAlchemy's `echo`, which no option can mend."""
+    """Raise HistoryError for a PostgreSQL, MariaDB or SQLAlchemy `echo` log, which lacks the results."""
     of_postgres = rb'(?:LOG:  |,LOG,\d+,"|"message": ?")(?:duration: [\d.]+ ms +)?(?:statement|execute [^:\n]+): '
     if re.search(of_postgres + rb"|sqlalchemy\.engine\.\w|\d Query\t", data[:BEGINNING]):
         advice = "record each statement in the client, with its session, its rows or count, its error and its times"
@@ -50,11 +50,11 @@ def refuse_log_without_results(name: str, data: bytes) -> None:
 
 
 def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], History] | None:
-    """The function that reads a file which lists transactions by session, if it begins like one."""
+    """Return the reader for a file that lists transactions by session, or None for any other file."""
     if name.lower().endswith(".bincode"):
         from .dbcop_files import read_binary
 
-        return lambda path, _: read_binary(path)  # the loader has taken the bytes for a text
+        return lambda path, _: read_binary(path)  # Reread the file, because the loader has decoded the bytes as text.
     if begin.startswith(b"{") and b'"committed"' not in begin:  # the patterns below take a millisecond to compile
         return None
     if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)[ \t]*(\r?\n|\Z)", begin):
@@ -70,7 +70,7 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
 
 
 def _may_have_statements(begin: bytes) -> bool:
-    """Whether a text has SQL, or a word for the ends of a transaction or for its id, and is not in our own format."""
+    """Return whether third-party text contains SQL, or a word for a transaction boundary or id."""
     text = begin.lower().replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
     words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
     sql = (b"select ", b"insert into", b"update ", b"delete from")
@@ -82,16 +82,17 @@ def _may_have_transactions(begin: bytes) -> bool:
     if not any(map(begin.__contains__, words)) and not _has_steps(begin):
         return False
     first = first_object(begin)
-    return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin  # else appends stand alone
+    # Key-value stores also have appends, outside transactions.
+    return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin
 
 
 def _read(name: str, data: bytes, options: Options) -> History:
     from . import reader
     from .step_objects import with_steps
 
-    given = None if options else reader.read(data)
-    if given is not None:
-        return TransactionFile.of(name, data, given)
+    transactions = None if options else reader.read(data)
+    if transactions is not None:
+        return TransactionFile.of(name, data, transactions)
     try:
         return general_reader.read(name, with_steps(data) or data, None, options)
     except HistoryError:
@@ -105,20 +106,21 @@ def _read(name: str, data: bytes, options: Options) -> History:
 
 def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
-    if not any(map(begin.__contains__, (b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"))):  # quicker than to compile
+    # This is faster than compiling the pattern.
+    if not any(map(begin.__contains__, (b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"))):
         return False
     return re.search(rb'\[\s*(\[\s*[":]+[rwRW]|\{\s*")', begin) is not None
 
 
 class TransactionFile(InColumns):
-    """A history of transactions, of which operations are made only when they are asked for."""
+    """A natively read transaction history. `Operation` objects are created on demand."""
 
     path: str
     data: bytes
     transactions: Transactions
 
     def __new__(cls, *fields: Any, **named: Any) -> Any:
-        """`dataclasses.replace` calls the class with other fields, which makes a history like any other."""
+        """Return an ordinary `History`, because `dataclasses.replace` calls the class with new fields."""
         return History(*fields, **named)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -127,20 +129,22 @@ class TransactionFile(InColumns):
 
     @classmethod
     def of(cls, path: str, data: bytes, given: Transactions) -> "TransactionFile":
-        """The history in the text of a file."""
+        """Wrap the transactions that were read from `data`."""
         return cls._unchecked(path=path, data=data, transactions=given)
 
     @cached_property
     def labels(self) -> Labels:
-        found = self.transactions.envelopes
-        return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
+        envelopes = self.transactions.envelopes
+        return Labels(
+            "clock" if self.reading is None else "nanoseconds" if envelopes and envelopes.has_times else "positions"
+        )
 
     @cached_property
     def source(self) -> Source[History]:
         return Source(self._reading())
 
     def _reading(self) -> FieldMapping | None:
-        """The constant reading of the file, if it is in a format of Jepsen."""
+        """Return the fixed field mapping if the file is in a Jepsen format, and otherwise None."""
         in_edn = is_edn(self.data)
         if not in_edn and "process" not in first_object(self.data[:BEGINNING]):
             return None
@@ -149,7 +153,7 @@ class TransactionFile(InColumns):
 
     @cached_property
     def whole(self) -> History:
-        """The same history, read as any other."""
+        """The same history, read by the general reader."""
         return general_reader.read(self.path, self.data, None, {})
 
     @cached_property
@@ -162,20 +166,20 @@ class TransactionFile(InColumns):
 
     @cached_property
     def outline(self) -> Columns:
-        given, found = self.transactions, self.transactions.envelopes
-        if found is None or not found.has_times:
+        transactions, envelopes = self.transactions, self.transactions.envelopes
+        if envelopes is None or not envelopes.has_times:
             return self.columns
-        return found.columns(given.process, given.outcome, given.call, given.return_)
+        return envelopes.columns(transactions.process, transactions.outcome, transactions.call, transactions.return_)
 
     @cached_property
     def nemesis(self) -> tuple[NemesisEvent, ...]:
-        found = self.transactions.envelopes
-        return found.nemesis if found and found.has_times else self.whole.nemesis
+        envelopes = self.transactions.envelopes
+        return envelopes.nemesis if envelopes and envelopes.has_times else self.whole.nemesis
 
     @cached_property
     def counts(self) -> Mapping[tuple[str, Outcome], int]:
-        found = Counter(self.transactions.outcome)
-        return {("txn", OUTCOMES[outcome]): number for outcome, number in sorted(found.items())}
+        totals = Counter(self.transactions.outcome)
+        return {("txn", OUTCOMES[outcome]): number for outcome, number in sorted(totals.items())}
 
     def __len__(self) -> int:
         return len(self.transactions)

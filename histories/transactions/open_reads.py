@@ -1,4 +1,4 @@
-"""Stand-ins for values that do not identify one write: the absence of a key, and values that were written again."""
+"""Wrappers for values that do not identify a single write: a key's absence, and values written more than once."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,11 +9,11 @@ from msgspec import Struct
 from ..operation import Value
 
 INITIAL: Final = -1
-"""Stands for the writer of the value that a key held at first."""
+"""The pseudo-transaction that wrote a key's initial value."""
 
 
 class Numbered(Struct, frozen=True):
-    """The value of one write, with a number that tells it from equal ones. A delete writes None."""
+    """A written value, with a number that distinguishes it from equal ones. A delete writes None."""
 
     value: Value
     number: int
@@ -34,7 +34,7 @@ class AmbiguousRead:
 
 
 class Impossible(Struct, frozen=True):
-    """Stands for a result that no write explains. A sentence has it as "T1 `verb` key 5 `rest`"."""
+    """A result that no write explains. It is reported as "T1 `verb` key 5 `rest`"."""
 
     anomaly: str
     verb: str
@@ -42,5 +42,5 @@ class Impossible(Struct, frozen=True):
 
 
 def recorded(value: object) -> Value:
-    """The value as the history has it."""
+    """Unwrap a value to its recorded form."""
     return value.value if isinstance(value, Numbered | AmbiguousRead) else value  # type: ignore[return-value]

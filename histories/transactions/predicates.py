@@ -1,8 +1,8 @@
-"""Predicates of scans, written as in SQL: comparisons of `key` or `value` with constants, joined by `and`.
+"""Scan predicates in SQL syntax: comparisons of `key` or `value` with constants, joined by `and`.
 
     value % 3 = 0        key in (1, 2)        value between 10 and 20 and key <> 4
 
-Only what all databases answer alike is evaluated. So texts have no order here, because that depends on a collation.
+A comparison is evaluated only if all databases agree on it. Strings are not ordered, because that needs a collation.
 """
 
 import operator
@@ -20,7 +20,7 @@ VALUES: Final = ("value", "val", "v")
 """The names that a predicate may have for the key of a row, and for its value."""
 
 NULL: Final = "<NULL>"
-"""Stands for the null of SQL, because None means that there is no row. `value = '<NULL>'` stands for `is null`."""
+"""Represents SQL's null, because None means that there is no row. `value = '<NULL>'` means `is null`."""
 
 _COMPARISONS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
     "<=": operator.le,
@@ -41,7 +41,7 @@ _TERM: Final = re.compile(
 
 
 class Comparison(Struct, frozen=True):
-    """Compares a number or a text, or its remainder, with constants. With `=` one of several may be equal."""
+    """Compares a value, or its remainder by `modulus`, with constants. With `=`, any one of them may match."""
 
     sign: str
     constants: tuple[Value, ...]
@@ -74,35 +74,37 @@ def meets(comparisons: tuple[Comparison, ...], given: Value) -> bool | None:
 
 
 def parse(text: str) -> Predicate | None:
-    """The predicate in a text; None if the text has anything else than the comparisons that are known."""
+    """Parse a predicate. Return None if it contains anything but the supported comparisons."""
     of_key: list[Comparison] = []
     of_value: list[Comparison] = []
-    at = 0
-    while at < len(text):
-        term = _TERM.match(text, at)
+    offset = 0
+    while offset < len(text):
+        term = _TERM.match(text, offset)
         if term is None or term["name"].lower() not in (*KEYS, *VALUES):
             return None
         signs = {">=": term["low"], "<=": term["high"], "=": term["listed"]}
         signs[(term["sign"] or "").replace("==", "=")] = term["constant"]
         (of_key if term["name"].lower() in KEYS else of_value).extend(
-            Comparison(sign, constants_in(said), int(term["modulus"] or 0)) for sign, said in signs.items() if said
+            Comparison(sign, constants_in(literals), int(term["modulus"] or 0))
+            for sign, literals in signs.items()
+            if literals
         )
-        at = term.end()
+        offset = term.end()
     return Predicate(tuple(of_key), tuple(of_value))
 
 
 def constants_in(text: str) -> tuple[Value, ...]:
-    """The literals of SQL in a text."""
+    """Return the values of the SQL literals in a text."""
     return tuple(map(constant_of, re.findall(LITERAL, text, re.IGNORECASE)))
 
 
 def literal_of(value: Value) -> str:
-    """The literal of SQL for a number, a truth or a text."""
+    """Format a number, boolean or string as an SQL literal."""
     return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else str(value).lower()
 
 
 def constant_of(literal: str) -> Value:
-    """The value of a literal of SQL."""
+    """Parse an SQL literal."""
     if literal.startswith("'"):
         return literal[1:-1].replace("''", "'")
     if literal.isalpha():

@@ -5,7 +5,7 @@ from typing import Final
 
 
 class Problem(IntEnum):
-    """What a step shows. AMBIGUOUS alone says nothing against the database: a value was written twice."""
+    """The anomaly in a step. Only AMBIGUOUS, a value that was written twice, is not a violation."""
 
     AMBIGUOUS = 0
     UNWRITTEN = 1
@@ -29,7 +29,7 @@ NAMES: Final = {
     Problem.INTERNAL: "internal",
     Problem.MISPLACED: "incompatible order",
 }
-"""The names of Adya and Elle, where they have one."""
+"""The display names, following Adya and Elle where they have one."""
 
 COMMON_NAMES: Final = {Problem.ABORTED: "aborted read", Problem.INTERMEDIATE: "intermediate read"}
 

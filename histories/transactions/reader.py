@@ -32,14 +32,14 @@ _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 
 
 def read(data: bytes) -> Transactions | None:
-    """The transactions in the text of a file. None if it is not plain, has other operations, or native code is off."""
+    """Read the transactions natively. Return None if the file needs the general reader, or native code is off."""
     if not NATIVE:
         return None
     try:
-        given = _read(data)
+        transactions = _read(data)
     except NOT_PLAIN:
         return None
-    return None if given is None or Problem.AMBIGUOUS in given.odd[::3] else given
+    return None if transactions is None or Problem.AMBIGUOUS in transactions.odd[::3] else transactions
 
 
 def _read(data: bytes) -> Transactions | None:
@@ -51,11 +51,11 @@ def _read(data: bytes) -> Transactions | None:
 
 
 def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
-    """What native code reads, with names and values that are read where they stand in the text."""
-    found = getattr(_plain, f"read_{notation}")(data, begin)
-    if not found:
+    """Run the native reader. Steps, keys and values are decoded lazily from their byte ranges in `data`."""
+    native_result = getattr(_plain, f"read_{notation}")(data, begin)
+    if not native_result:
         return None
-    *columns, steps, names, elements, values, (*of_envelopes, has_times) = found
+    *columns, steps, names, elements, values, (*of_envelopes, has_times) = native_result
     envelopes = envelopes_in_text(notation, data, of_envelopes, has_times=has_times)
     types = "qBiiiiiBiiiiBi"
     spans = [array("q", each) for each in (steps, names, elements, values)]
@@ -100,7 +100,7 @@ _TOKENS: Final = re.compile(r'[\[\]]|"[^"]*"|[^\s,\[\]"]+')
 
 
 def _value(text: bytes) -> Value:
-    """The value in a plain text, of JSON or EDN: a list, an integer, a name, or nothing."""
+    """Parse a plain JSON or EDN value: a list, an integer, a name or null."""
     stack: list[list[Value]] = [[]]
     for token in _TOKENS.findall(text.decode()):
         if token == "[":

@@ -33,7 +33,7 @@ Listed: TypeAlias = tuple[int, Outcome, Any]
 
 
 def read_sessions(path: str, data: bytes) -> History:
-    """The history in the text of Plume or AWDIT. Raises HistoryError for a line that is not a step."""
+    """Parse the Plume or AWDIT format. Raises HistoryError for a line that is not a step."""
     transactions: dict[tuple[int, int], list[tuple[str, int, int]]] = {}
     for f, key, value, session, number in _steps(path, data.decode(errors="replace")):
         transactions.setdefault((session, number), []).append((f, key, value))
@@ -44,7 +44,7 @@ def read_sessions(path: str, data: bytes) -> History:
 
 
 def without_zeros(listed: Sequence[Listed]) -> History:
-    """The history in which a read of 0 finds the initial value, unless a transaction wrote 0 to that key."""
+    """Build the history, treating a read of 0 as the initial value unless a transaction wrote 0 to that key."""
     zeros = {key for _, _, steps in listed for f, key, value in steps if f == "w" and not value}
     history = history_of(
         (session, outcome, tuple((f, key, value if value or key in zeros else None) for f, key, value in steps))
@@ -54,7 +54,7 @@ def without_zeros(listed: Sequence[Listed]) -> History:
 
 
 def read_events(path: str, data: bytes) -> History | None:
-    """The transactions in EDN or JSON whose events lack calls, processes or `f`; None if the text is something else."""
+    """Read EDN or JSON transactions that lack invocations, processes or `f`. Return None for other input."""
     try:
         records: Any = list(json_records(data))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -80,7 +80,7 @@ def read_events(path: str, data: bytes) -> History | None:
 
 
 def history_of(transactions: Iterable[Listed]) -> History:
-    """The transactions as a history in which all of them run at the same time."""
+    """Build a history in which all transactions have the same time, so that only session order applies."""
     operations = []
     processes: dict[int, int] = {}
     continued: list[tuple[int, int]] = []
@@ -115,10 +115,10 @@ def request_of(steps: Any) -> Any:
 def _steps(path: str, text: str) -> Iterator[tuple[str, int, int, int, int]]:
     session = transaction = 0
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
-        if found := _PLUME.fullmatch(line):
-            yield found[1], int(found[2]), int(found[3]), int(found[4]), int(found[5])
-        elif found := _AWDIT.fullmatch(line):
-            yield found[1], int(found[2]), int(found[3]), session, transaction
+        if match := _PLUME.fullmatch(line):
+            yield match[1], int(match[2]), int(match[3]), int(match[4]), int(match[5])
+        elif match := _AWDIT.fullmatch(line):
+            yield match[1], int(match[2]), int(match[3]), session, transaction
         elif set(line) in ({"-"}, {"="}):
             session, transaction = session + (line[0] == "="), transaction + 1
         elif line:

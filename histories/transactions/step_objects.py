@@ -21,7 +21,7 @@ NAMES: Final = {
     "value": ("value", "v", "val", "element", "list"),
     "version": ("version", "revision", "rev", "mod_revision", "commit_ts", "commit_timestamp"),
 }
-"""How the fields of a step are called."""
+"""The accepted names for each field of a step."""
 
 SETS: Final = {"reads": "r", "readset": "r", "writes": "w", "writeset": "w"}
 """The fields that list the reads or the writes of a transaction, without their order."""
@@ -34,7 +34,7 @@ _Record = dict[str, Any]
 
 
 def with_steps(data: bytes) -> bytes | None:
-    """The transactions in a text of JSON, a line each, as the general loader reads them; None if it needs no help."""
+    """Rewrite JSON transactions as JSON Lines for the general reader. Return None if no rewriting applies."""
     if not _may_hold_steps(data):
         return None
     if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
@@ -47,7 +47,7 @@ def with_steps(data: bytes) -> bytes | None:
     are_sets = all(stem(name) in SETS for name in fields)
     if not fields or (len(fields) > 1 and not are_sets) or (len(records) == 1 and not named("client", records[0])):
         return None  # lists of whole operations, by client or for the whole history
-    if are_sets:  # also those that are always empty
+    if are_sets:  # Include the set fields that are always empty.
         fields = {name for record in records for name in record if stem(name) in SETS}
     lines = []
     for record in records:
@@ -73,7 +73,7 @@ def _may_hold_steps(data: bytes) -> bool:
 
 
 def _lines(data: bytes) -> Iterator[_Record]:
-    """The same, with an empty record for each blank line or fence of Markdown, so that lines keep their numbers."""
+    """Yield the objects, with {} for each blank line or Markdown fence, so that line numbers are preserved."""
     if data.lstrip()[:1] == b"[":
         found = msgspec.json.decode(data)
     else:
@@ -93,12 +93,12 @@ def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
         return rest  # a header, or a note
     if type(rest.get("committed")) is bool and "success" not in rest:
         rest["success"] = rest.pop("committed")
-    asked = [[f, key, None, *more[1:]] if STEPS[f] in QUERIES else [f, key, *more] for f, key, *more in steps]
-    return {"f": "txn", **rest, "input": asked, "output": steps}
+    request = [[f, key, None, *more[1:]] if STEPS[f] in QUERIES else [f, key, *more] for f, key, *more in steps]
+    return {"f": "txn", **rest, "input": request, "output": steps}
 
 
 def _holds_steps(record: _Record, name: str, value: Any) -> bool:
-    """Whether the field has steps that the general loader would not find. It finds lists beside the name `txn`."""
+    """Return whether the field has steps that need rewriting. The general reader handles lists in a `txn` record."""
     if not value or not isinstance(value, list | dict):
         return False
     if stem(name) in SETS:
@@ -109,25 +109,25 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
     return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_found)
 
 
-def _steps(given: Any) -> list[Sequence[Any]] | None:
-    """The steps as lists; None if this is something else. A transaction may have ended before its first step."""
-    if not isinstance(given, list):
-        return [] if given is None else None
-    steps = [*map(_step, given)]
+def _steps(value: Any) -> list[Sequence[Any]] | None:
+    """Convert a value to a list of steps, or return None if it is not one. Null is a transaction without steps."""
+    if not isinstance(value, list):
+        return [] if value is None else None
+    steps = [*map(_step, value)]
     return steps if all(steps) else None
 
 
-def _step(given: Any) -> Sequence[Any]:
-    """The object or the list as a step. Nothing if it has any other field, such as the times of an operation."""
-    if isinstance(given, list):
-        return [_name(given[0]), *given[1:]] if 2 <= len(given) <= 4 and _name(given[0]) in STEPS else ()
-    if not isinstance(given, dict) or len(given) != sum(not given.keys().isdisjoint(each) for each in NAMES.values()):
+def _step(value: Any) -> Sequence[Any]:
+    """Convert an object or a list to a step. Return () if it is not one, for example if it also has timestamps."""
+    if isinstance(value, list):
+        return [_name(value[0]), *value[1:]] if 2 <= len(value) <= 4 and _name(value[0]) in STEPS else ()
+    if not isinstance(value, dict) or len(value) != sum(not value.keys().isdisjoint(each) for each in NAMES.values()):
         return ()
-    found = [next((given[name] for name in names if name in given), None) for names in NAMES.values()]
-    f = _name(found[0])
-    if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or found[1] is None:
+    parts = [next((value[name] for name in names if name in value), None) for names in NAMES.values()]
+    f = _name(parts[0])
+    if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or parts[1] is None:
         return ()
-    return [f, *found[1:]] if found[3] is not None else [f, *found[1:3]]
+    return [f, *parts[1:]] if parts[3] is not None else [f, *parts[1:3]]
 
 
 def _name(f: Any) -> str:
@@ -147,11 +147,11 @@ def _of_sets(record: _Record, fields: set[str]) -> list[Sequence[Any]] | None:
     return [*reads, *(["w", *pair] for pair in steps["w"]), *(["r", *pair] for pair in own)]
 
 
-def _pairs(given: Any) -> list[Sequence[Any]] | None:
+def _pairs(entries: Any) -> list[Sequence[Any]] | None:
     """The keys with their values, from a map, from pairs, or from objects with a key and a value."""
-    if isinstance(given, Mapping):
-        return [[key, value] for key, value in given.items()]
-    if not isinstance(given, list):
+    if isinstance(entries, Mapping):
+        return [[key, value] for key, value in entries.items()]
+    if not isinstance(entries, list):
         return None
-    pairs = [_step({"f": "r", **each})[1:] if isinstance(each, dict) and len(each) > 1 else each for each in given]
+    pairs = [_step({"f": "r", **each})[1:] if isinstance(each, dict) and len(each) > 1 else each for each in entries]
     return pairs if all(isinstance(each, list) and len(each) in (2, 3) for each in pairs) else None

@@ -1,8 +1,9 @@
 from typing import Any
 
-# As bytes: the columns of columns.Transactions from `process` to `odd`; then, as places in the text, where the steps of
-# each transaction begin and end, the name of each key, the elements of each list, and the values of registers; last,
-# the columns of outline.Outline. None if the text is not plain.
+# Each function returns None if the text is not plain, and otherwise these arrays as bytes:
+# - the columns of columns.Transactions from `process` to `odd`
+# - the text offsets of each transaction's steps, each key's name, each list's elements, and the register values
+# - a nested tuple with the times, nodes, errors, inputs and outputs (see binding.cpp)
 def read_ours(data: bytes, begin: int, /) -> tuple[Any, ...] | None: ...
 def read_edn(data: bytes, begin: int, /) -> tuple[Any, ...] | None: ...
 def read_json(data: bytes, begin: int, /) -> tuple[Any, ...] | None: ...

@@ -1,4 +1,4 @@
-// Puts transactions into columns while a file is read: the native twin of assembly.py.
+// Builds the transaction columns while a file is read. This is the native equivalent of assembly.py.
 #pragma once
 
 #include <algorithm>
@@ -8,12 +8,12 @@
 
 namespace splitbrain {
 
-// Where a text stands in the file.
+// A byte range in the file.
 struct Span {
     int64_t begin = 0, end = 0;
 };
 
-// The length of what two texts have in common at their beginning, up to `size`.
+// Returns the length of the common prefix, up to `size`.
 inline size_t common(const char* one, const char* other, size_t size) {
     size_t at = 0;
     for (uint64_t a, b; at + 8 <= size; at += 8) {
@@ -36,7 +36,7 @@ public:
     std::vector<int32_t> key, place, versions, writers;
     std::vector<uint8_t> ordered;
     std::vector<int32_t> odd;
-    // Where the steps of each transaction stand, the name of each key, the elements of each list, and each value of registers.
+    // The byte ranges of each transaction's steps, each key's name, each list's elements, and each register value.
     std::vector<Span> steps, names, elements, values;
 
     int32_t begin(int64_t by, int32_t position, Span input) {
@@ -51,7 +51,7 @@ public:
         return static_cast<int32_t>(process.size()) - 1;
     }
 
-    // The steps of the transaction follow, until `close`.
+    // Starts transaction `t`. The steps added until `close` belong to it.
     void open(int32_t t) {
         first[t] = static_cast<int32_t>(kind.size());
         standing.push_back(t);
@@ -80,13 +80,13 @@ public:
         add(write, k, values_.number(value));
     }
 
-    // A register's value; of a list as well, if it is nil.
+    // Adds a read of a register. A nil (empty) value may also be a read of a list.
     void read_value(int32_t k, Text value) {
         lists_[k].found = lists_[k].found || !value.empty();
         add(read, k, value.empty() ? 0 : values_.number(value));
     }
 
-    // Reads the elements that stand between `at` and the bracket that closes them. Returns where that is.
+    // Adds a read of the list whose elements start at `at`. Returns the position of the closing bracket.
     template <class Elements>
     const char* read_list(int32_t k, const char* at, const char* end, Elements next) {
         List& known = lists_[k];
@@ -100,7 +100,7 @@ public:
                 return at + size;
             }
         }
-        // Longer than what is known, or written otherwise.
+        // The text is not a prefix of the longest known list, so it has to be parsed.
         texts_.clear();
         const bool longer = size == known.size && size > 0 && (at[size] == ',' || at[size] == ' ');
         const char* stop = next(longer ? at + size : at, longer, texts_);
@@ -126,7 +126,7 @@ public:
         return stop;
     }
 
-    // Once all steps were added: find out who wrote what.
+    // Determines the writer of each version. Call this after adding all steps.
     void finish() {
         const auto keys = static_cast<int32_t>(lists_.size());
         std::vector<int32_t> ends(lists_.size() + 1), by_key(kind.size());
@@ -140,7 +140,7 @@ public:
         versions.push_back(0);
         for (int32_t k = 0; k < keys; ++k) {
             List& each = lists_[k];
-            // A register may hold lists; and what nobody wrote tells not what it is. Such are rare: others see to them.
+            // Leave rare cases to Python: a register that holds lists, or a key that has values but no writes.
             require(!(each.written && (each.appended || each.listed)) && !(each.found && !each.written));
             ordered.push_back(each.written ? unordered : list);
             const int32_t* steps_begin = by_key.data() + ends[k];
@@ -155,7 +155,7 @@ public:
     }
 
 private:
-    // What is known of a key: the longest list that was read, with the numbers of its elements, and where each ends.
+    // The longest list read from a key so far, with each element's interned id and end offset.
     struct List {
         const char* text = nullptr;
         size_t size = 0;
@@ -163,7 +163,7 @@ private:
         std::vector<uint32_t> ends;
         bool appended = false, listed = false, written = false, found = false;
 
-        // How many elements end where a text ends; -1 if none does.
+        // Returns the number of elements in the first `end` bytes, or -1 if no element ends there.
         int32_t length_at(size_t end) const {
             if (!end) return 0;
             const auto found = std::lower_bound(ends.begin(), ends.end(), end);
@@ -217,7 +217,7 @@ private:
         const size_t base = writers.size();
         for (; step < end; ++step) {
             const int32_t value = place[*step];
-            if (!value) continue;  // a read of what was there at first
+            if (!value) continue;  // a read of the initial value
             if (owner_of_where_[value] != k) {
                 owner_of_where_[value] = k;
                 writers.push_back(nobody);
@@ -229,7 +229,7 @@ private:
         }
     }
 
-    // If several have written a version, and not all but one of them failed, nobody knows who did.
+    // Records a version's writer. It is ambiguous if more than one of its writes did not fail.
     void wrote(size_t version, int32_t step) {
         const int32_t t = owners_[step], before = writers[version];
         if (before == nobody || (before >= 0 && outcome[before] == fail)) {

@@ -1,4 +1,4 @@
-// The reader of transactions as a Python module, in the limited API. _plain.pyi says what its functions return.
+// Python bindings for the transaction reader, using the limited API. See _plain.pyi for the return values.
 #include "../../../splitbrain/support/python.hpp"
 
 #include "reader.hpp"

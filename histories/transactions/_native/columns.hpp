@@ -1,4 +1,4 @@
-// Transactions in columns, as columns.py has them.
+// Columnar storage of transactions. See columns.py for the meaning of each column.
 #pragma once
 
 #include <cstddef>
@@ -14,10 +14,10 @@ enum Order : uint8_t { unordered = 0, list = 1 };
 enum Problem : int32_t { ambiguous, unwritten, aborted, intermediate, incompatible, duplicate, future, internal, misplaced };
 
 constexpr int32_t never = INT32_MAX;
-// What stands for the writer of a version that has none, or several.
+// Sentinels for a version with no writer, or with several.
 constexpr int32_t nobody = -1, several = -2;
 
-// An array that somebody else holds.
+// A non-owning view of an array.
 template <class Element>
 struct Array {
     const Element* data = nullptr;
@@ -40,7 +40,7 @@ struct Transactions {
     int32_t size() const { return static_cast<int32_t>(outcome.size); }
     int32_t keys() const { return static_cast<int32_t>(ordered.size); }
 
-    // Whether what is read by these numbers stays within the columns.
+    // Returns whether the column sizes agree, and the stored indices are in bounds.
     bool is_valid() const {
         const size_t rows = outcome.size, steps = kind.size;
         if (call.size != rows || ret.size != rows || first.size != rows || last.size != rows || process.size != rows) return false;
@@ -61,7 +61,7 @@ struct Transactions {
     }
 };
 
-// Pairs of nodes, the one that comes first and the other.
+// A list of directed edges.
 struct Edges {
     std::vector<int32_t> source, target;
 

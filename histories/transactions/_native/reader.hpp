@@ -1,6 +1,6 @@
-// Reads transactions from the text of a file. Plain is what Splitbrain, Jepsen and elle-cli write; all else is left to
-// the general readers, which report what is wrong with it. Every byte is checked here, except those of errors, of nodes and
-// of the nemesis' events: reader.py decodes these.
+// Reads transactions from plain files, as written by Splitbrain, Jepsen and elle-cli. Other files are left to the
+// general readers, which report errors. All input is validated here, except for errors, nodes and nemesis events, which
+// envelopes.py decodes.
 //
 //     {"type":"ok","operation":7,"process":3,"time":12,"output":[["r","x",[1,2]],["append","x",3]]}
 //     {:type :ok, :process 3, :f :txn, :value [[:r x [1 2]] [:append x 3]], :time 12, :index 15}
@@ -23,15 +23,15 @@ public:
     explicit Reader(Text data) : assembly(data), data_(data), at_(data.data()), end_(data.data() + data.size()) {}
 
     Assembly assembly;
-    // What people are shown of each operation: times, numbers of texts, and where it stands what was asked and answered.
+    // Per-operation data for reports: times, interned texts, and the byte ranges of the input and output.
     std::vector<int64_t> invoked, completed;
     std::vector<int32_t> node, error;
     std::vector<Span> inputs, outputs;
-    // Where what the nemesis did stands.
+    // The byte ranges of the nemesis events.
     std::vector<Span> others;
     bool has_times = false;
 
-    // Where the texts of nodes and errors stand. The first is that of none.
+    // Returns the byte ranges of the node and error texts. Entry 0 is null.
     std::vector<Span> texts() const {
         std::vector<Span> found(1);
         for (size_t number = 1; number < texts_.size(); ++number) found.push_back(span_of(texts_[number]));
@@ -51,7 +51,7 @@ public:
             read_event();
             if (++position_ % 100000 == 0) pause();
             if (is_edn) continue;
-            // JSON has a comma between two of a list, else the end of a line.
+            // JSON events are separated by a comma in a list, and otherwise by a newline.
             while (at_ < end_ && (*at_ == ' ' || *at_ == '\r')) ++at_;
             if (!listed_) {
                 require(at_ == end_ || *at_ == '\n');
@@ -73,7 +73,7 @@ public:
             next();
         }
         require(at_ == end_ && std::any_of(requested_.begin(), requested_.end(), [](int32_t steps) { return steps > 0; }));
-        // Of all others nobody knows what they have read.
+        // Transactions that are not ok have unknown reads, so add only their writes.
         for (int32_t t = 0; t < static_cast<int32_t>(assembly.outcome.size()); ++t)
             if (assembly.outcome[t] != ok) read_steps(t, assembly.steps[t].begin);
         assembly.finish();
@@ -107,7 +107,7 @@ private:
         return text.empty() ? Span{} : Span{begin, begin + static_cast<int64_t>(text.size())};
     }
 
-    // Skips any value, and returns its text: none for nothing.
+    // Consumes any value and returns its text, which is empty for null.
     Text form() {
         if (is_nothing()) return {};
         const char* begin = at_;
@@ -153,7 +153,8 @@ private:
         ++at_;
     }
 
-    // A keyword, a symbol, or a string without escapes and separators: the name in it. Never one that could be a number.
+    // Consumes a keyword, a symbol, or a string without escapes or separators, and returns the name. It must not look
+    // like a number.
     Text name() {
         const char first = peek();
         const bool quoted = first == '"';
@@ -176,7 +177,7 @@ private:
     static bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; }
     static bool is_of_name(char c) { return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '.'; }
 
-    // An integer as everybody writes it, or a name.
+    // Consumes a canonical decimal integer, or a name.
     Text atom() {
         const char first = peek();
         if (first != '-' && (first < '0' || first > '9')) return name();
@@ -190,7 +191,7 @@ private:
 
     static bool is_end(char c) { return c == ',' || c == ' ' || c == ']' || c == '}' || c == '\n' || c == '\r' || c == '\t'; }
 
-    // Whether it is nothing; then that is skipped.
+    // Consumes null or nil if it is next, and returns whether it did.
     bool is_nothing() {
         const Text nothing = is_edn ? "nil" : "null";
         if (peek() != 'n' || static_cast<size_t>(end_ - at_) <= nothing.size() || Text(at_, nothing.size()) != nothing || !is_end(at_[nothing.size()]))
@@ -231,7 +232,7 @@ private:
     // Whether a keyword follows, or in JSON a string.
     bool is_word() { return peek() == (is_edn ? ':' : '"'); }
 
-    // Whether one more follows in a list or map that `closing` ends, which is skipped then.
+    // Returns whether the list or map has another element. If not, consumes `closing`.
     bool more(char closing, bool& first) {
         if (peek() == closing) {
             ++at_;
@@ -276,7 +277,7 @@ private:
             } else if (field == (is_ours ? "output" : "value")) {
                 event.add(of_output), peek();
                 event.output = at_;
-                // Read at once what certainly is an answer, and skip all else.
+                // Parse the value now if it is known to be a response. Otherwise, skip it.
                 if (event.type == Type::completed && event.outcome == ok && event.has(of_process) && *at_ == '[' && !event.by_nemesis && begun < 0)
                     begun = complete(event), read_steps(begun, at_ - data_.data());
                 else if (!is_ours && event.type == Type::invoke && event.has(of_process) && !event.by_nemesis)
@@ -320,7 +321,7 @@ private:
         return (event.fields & needed) == needed && !event.has(foreign);
     }
 
-    // Checks the steps that stand at a place which was skipped. Returns how many there are.
+    // Validates steps that were skipped earlier, and returns their number.
     int32_t steps_at(const char* steps) {
         const char* here = std::exchange(at_, steps);
         const int32_t count = skip_steps();
@@ -333,7 +334,7 @@ private:
             require(has_indices_ == (event.index >= 0 ? 1 : 0) || has_indices_ < 0);
             has_indices_ = event.index >= 0;
             require(!has_indices_ || event.index > index_);
-            // Who counts events has them in order. Else times tell it.
+            // Events must be in index order or, without indices, in time order.
             require(has_indices_ || event.time >= time_);
             index_ = event.index, time_ = event.time;
         }
@@ -358,7 +359,7 @@ private:
         }
         if (begun < 0) {
             begun = complete(event);
-            // Without an answer it is known what was asked, and not what was read.
+            // Without an output, use the request's steps, which must then all be writes.
             if (event.outcome == ok) {
                 if (event.output && *event.output == '[') {
                     read_later(begun, event.output);
@@ -374,10 +375,10 @@ private:
         require(completed[begun] >= invoked[begun]);
         if (event.outcome == ok) {
             outputs[begun] = span_of(event.answered);
-            // The answer must have every step of the request.
+            // The response must have as many steps as the request.
             require(requested_[begun] == assembly.last[begun] - assembly.first[begun]);
         }
-        // Jepsen repeats the request, or may say why in its place.
+        // Jepsen's value repeats the request, or is an error keyword.
         Text why = event.error;
         if (event.outcome != ok && event.output && event.answered != (is_edn ? "nil" : "null")) {
             if (*event.output == '[') {
@@ -391,12 +392,12 @@ private:
         texts_.number(event.node);
     }
 
-    // Without times, places in the file stand in for them. All have one, or none has.
+    // Without timestamps, event positions are used. Either all events have one, or none does.
     int64_t time_of(const Event& event) const { return has_times ? event.time : position_; }
 
     int32_t position_of_event() { return position_of_events_++; }
 
-    // The transaction that ends so.
+    // Completes the pending transaction of the event's process, and returns its number.
     int32_t complete(const Event& event) {
         int32_t& open = open_of(event.process);
         require(open >= 0);
@@ -423,7 +424,7 @@ private:
         at_ = here;
     }
 
-    // The steps that stand there: of those that were not ok, writes alone.
+    // Adds the steps at the offset `begin`. Unless the transaction is ok, only its writes are added.
     void read_steps(int32_t t, int64_t begin) {
         at_ = data_.data() + begin;
         assembly.open(t);
@@ -467,7 +468,7 @@ private:
     static constexpr int64_t no_time_ = INT64_MIN;
     Interned texts_;
 
-    // For each process the transaction that it runs.
+    // The pending transaction of each process, or free_, or gone_ after an unknown outcome.
     static constexpr int32_t free_ = -1, gone_ = -2;
     std::vector<int32_t> open_;
     std::unordered_map<int64_t, int32_t> others_;
