@@ -17,7 +17,7 @@ _ARGUMENTS: Final = {
     **dict.fromkeys(COUNTER_OPS, (0, 1)),
     "cas": (2,),
 }
-"""How many arguments operations have beside the key."""
+"""The possible argument counts of each operation kind, excluding the key."""
 
 
 def list_of_arguments(sample: Sample) -> None:
@@ -55,32 +55,35 @@ def _may_be_arguments(sample: Sample, field: Field) -> bool:
     return tuple in types(field.asked) and not is_other and (field.stem in LISTS or not is_unclear)
 
 
-def _have_lengths(sample: Sample, field: Field, keys: int) -> bool:
-    """Whether each operation has so many keys in the field, and then its arguments."""
+def _have_lengths(sample: Sample, field: Field, key_count: int) -> bool:
+    """Return whether each operation's list consists of `key_count` keys followed by its arguments."""
     written = field.inputs(WRITE_OPS)
     are_read = "add" not in sample.present and any(written & each.answers(READ_OPS) for each in sample.free())
     is_named = field.suggests("input") or (field.suggests("value") and sample.draft.invocations)
-    may_lack = is_named and (keys or (field.stem in LISTS and not are_read))
+    may_lack = is_named and (key_count or (field.stem in LISTS and not are_read))
     cells = zip(field.asked, sample.kinds, strict=True)
-    return all(_fits(_listed(field, cell, kind) if may_lack else cell, kind, keys) for cell, kind in cells)
+    return all(_fits(_listed(field, cell, kind) if may_lack else cell, kind, key_count) for cell, kind in cells)
 
 
-def _have_more(sample: Sample, field: Field, keys: int) -> bool:
-    """Whether each list begins with the keys and the arguments, as `["lock", "w1", "NX"]` does, and is no value."""
+def _have_more(sample: Sample, field: Field, key_count: int) -> bool:
+    """Whether each list has at least the keys and arguments, like `["lock", "w1", "NX"]`, and is not read back."""
     are_read = any(field.inputs(WRITE_OPS) & each.answers(READ_OPS) for each in sample.free())
     cells = zip(field.asked, sample.kinds, strict=True)
     return not are_read and all(
-        type(cell or ()) is tuple and len(cell or ()) >= keys + min(_ARGUMENTS[kind]) for cell, kind in cells
+        type(cell or ()) is tuple and len(cell or ()) >= key_count + min(_ARGUMENTS[kind]) for cell, kind in cells
     )
 
 
-def _ask_about_the_rest(sample: Sample, field: Field, keys: int) -> None:
-    """`NX` is a known condition. Any other further argument, such as `PX 30000`, may change what is allowed."""
+def _ask_about_the_rest(sample: Sample, field: Field, key_count: int) -> None:
+    """Map an extra `NX` argument to a condition.
+
+    Ask about others, such as `PX 30000`, which may change the semantics.
+    """
     draft, rest = sample.draft, dict[str, set[str]]()
     for cell, kind in zip(field.asked, sample.kinds, strict=True):
-        for place in range(keys + max(_ARGUMENTS[kind]), len(cell or ())):
-            rest.setdefault(f"{field.name}.{place}", set()).add(str(cell[place]))
-    flags = [name for name, said in rest.items() if {*map(str.lower, said)} == {"nx"}]
+        for index in range(key_count + max(_ARGUMENTS[kind]), len(cell or ())):
+            rest.setdefault(f"{field.name}.{index}", set()).add(str(cell[index]))
+    flags = [name for name, values in rest.items() if {*map(str.lower, values)} == {"nx"}]
     draft.give("ifabsent", *draft.free(flags))
     if others := [name for name in sorted(rest) if name not in draft.having("ifabsent", "ifmatch", "none")]:
         draft.give("none", *others)
@@ -95,27 +98,27 @@ def _other_keys(sample: Sample, field: Field) -> list[str]:
     return [each.name for each in keys if each.stem in ("key", "k") and [*map(str, each.asked)] != firsts][:1]
 
 
-def _split(sample: Sample, field: Field, keys: int) -> None:
-    """Take the elements of a list for the key and the inputs."""
-    draft, (first, second) = sample.draft, (f"{field.name}.{keys + place}" for place in range(2))
-    if not keys and sample.present <= COUNTER_OPS and all(field.asked):
+def _split(sample: Sample, field: Field, key_count: int) -> None:
+    """Map the list's elements to the key and the inputs."""
+    draft, (first, second) = sample.draft, (f"{field.name}.{key_count + index}" for index in range(2))
+    if not key_count and sample.present <= COUNTER_OPS and all(field.asked):
         draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
-    if keys:
-        draft.give("key", *_other_keys(sample, field), *(f"{field.name}.{place}" for place in range(keys)))
+    if key_count:
+        draft.give("key", *_other_keys(sample, field), *(f"{field.name}.{index}" for index in range(key_count)))
     draft.give("input", first)
     sample.leaves = [each for each in sample.leaves if each != field.name]
     if field.answers(READ_OPS) - field.inputs(READ_OPS):
         draft.give("output", field.name)
-    if any(len(each) >= 2 + keys for each in field.inputs(PARTS)):
+    if any(len(each) >= 2 + key_count for each in field.inputs(PARTS)):
         draft.choose("", [{"expected": first, "new": second}])
 
 
-def _fits(arguments: Any, kind: str, keys: int) -> bool:
-    """Whether these are the arguments of such an operation, after so many keys."""
-    if type(arguments) is not tuple or tuple in types(arguments[:keys]):
+def _fits(arguments: Any, kind: str, key_count: int) -> bool:
+    """Return whether the list holds `key_count` keys followed by the arguments of this operation kind."""
+    if type(arguments) is not tuple or tuple in types(arguments[:key_count]):
         return False
     is_pair = kind == "cas" and types(arguments[-1:]) == {tuple} and types(arguments[:-1]) <= {int, str}
-    return len(arguments) - keys in ((1,) if is_pair else _ARGUMENTS[kind])
+    return len(arguments) - key_count in ((1,) if is_pair else _ARGUMENTS[kind])
 
 
 def _listed(field: Field, cell: Any, kind: str) -> Any:

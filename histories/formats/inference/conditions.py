@@ -16,11 +16,11 @@ from .sample import Field, Sample
 _CHANGES: Final = PUTS | CONDITIONAL | {"delete"}
 
 _OF_ONE_OBJECT: Final = ("etag", "generation", "versionid", "modrevision", "resourceversion")
-"""Names that surely belong to a version of one object. A `revision` may also count the changes of a whole store."""
+"""Names that always denote a per-object version. A `revision` may instead count the changes of a whole store."""
 
 
 def infer_conditions(sample: Sample) -> None:
-    """`put if_match=t1`: give the meanings `ifabsent`, `ifmatch` and `tag`."""
+    """`put if_match=t1`: assign the meanings `ifabsent`, `ifmatch` and `tag`."""
     if not sample.draft.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
         for rule in RULES:
             rule(sample)
@@ -29,8 +29,8 @@ def infer_conditions(sample: Sample) -> None:
 def _flag_for_a_missing_key(sample: Sample) -> None:
     """`put if_none_match=*`, or `nx=true`, writes only if the key is missing."""
     for field in [each for each in sample.free() if each.suggests("ifabsent")]:
-        said = {str(tag_of(each)).lower() for each in field.inputs(PUTS | {"create"}) if is_set(each)}
-        is_flag = len(said) == 1 and said <= {"*", "true", "1", "yes", "nx"}
+        values = {str(tag_of(each)).lower() for each in field.inputs(PUTS | {"create"}) if is_set(each)}
+        is_flag = len(values) == 1 and values <= {"*", "true", "1", "yes", "nx"}
         if is_flag and not any(map(is_set, field.inputs({"delete"}))):
             sample.give("ifabsent", [field])
 
@@ -46,11 +46,11 @@ def _expected_tag(sample: Sample) -> None:
 
 
 def _tags_that_conditions_name(sample: Sample) -> None:
-    """`etag=t1`, and later `if_match=t1`. Under an unknown name, such a field is a question."""
+    """`etag=t1`, and later `if_match=t1`. If the tag field's name is not recognized, ask about it."""
     if not sample.draft.having("ifmatch"):
         return
-    named, wanted = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
-    sharing = [each for each in named or sample.free() if wanted & _tags_in(each.answers())]
+    named, expected_tags = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
+    sharing = [each for each in named or sample.free() if expected_tags & _tags_in(each.answers())]
     sharing += [] if named else filter(_answers_tags, map(sample.field, sample.draft.having("output")))
     sample.draft.choose(
         "which field holds the tags", [{"tag": each} for each in _joined(sharing or named, bool(named))]
@@ -58,13 +58,17 @@ def _tags_that_conditions_name(sample: Sample) -> None:
 
 
 def _answers_tags(field: Field) -> bool:
-    """Whether only changes answer in a field such as `result`, and not just with words or with 0 and 1."""
+    """Return whether updates, but not reads, return values in the field other than known statuses, 0 and 1."""
     tags = (each for each in field.answers(_CHANGES) if each not in (0, 1) and not known_meaning(each))
     return any(tags) and not field.answers(READ_OPS)
 
 
 def _joined(fields: list[Field], are_named: bool) -> list[str]:
-    """The choices among these fields. Named ones that are never filled together are one; others may all be no tags."""
+    """Return the choices for the tag field.
+
+    Fields with recognized names are merged if no row fills more than one. For other fields, "no tag" is the first
+    choice.
+    """
     names, rows = [each.name for each in fields], zip(*(each.answered for each in fields), strict=True)
     if not are_named:
         return ["", *names]
@@ -72,7 +76,10 @@ def _joined(fields: list[Field], are_named: bool) -> list[str]:
 
 
 def _zero_for_a_missing_key(sample: Sample) -> None:
-    """`put expected_version=0`. Many stores take the version 0 for a missing object. Others give it to a new one."""
+    """`put expected_version=0`.
+
+    In many stores, version 0 means a missing object. In others, it is the first version.
+    """
     conditions = sample.having("ifmatch")
     if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.draft.having("ifabsent"):
         return
@@ -86,29 +93,31 @@ def _zero_for_a_missing_key(sample: Sample) -> None:
 def _condition_that_is_no_tag(sample: Sample) -> None:
     """`put expected_version=-1` is any version in ZooKeeper. Other stores write it for a missing object."""
     draft, conditions = sample.draft, sample.having("ifmatch")
-    shown = {tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof}
+    observed_tags = {
+        tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof
+    }
     has_creates = draft.having("ifabsent") or "create" in sample.present
-    for said, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - shown):
+    for token, tag in sorted((option_token(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - observed_tags):
         is_negative = type(tag) is int and tag < 0
-        if given := draft.given_meaning("ifmatch", said, anywhere=False):
-            draft.conditions[said] = given
-        elif is_negative or said.lower() == "any":
-            draft.conditions[said] = "null"
+        if user_meaning := draft.given_meaning("ifmatch", token, anywhere=False):
+            draft.conditions[token] = user_meaning
+        elif is_negative or token.lower() == "any":
+            draft.conditions[token] = "null"
             meanings = {"any version": "null"}
             meanings |= {"only if absent": "absent"} if is_negative and not has_creates else {}
-            choices = {label: {("answers", f"ifmatch:{said}"): meaning} for label, meaning in meanings.items()}
-            draft.ask(f"what {said} in `{conditions.name}` means", choices)
+            choices = {label: {("answers", f"ifmatch:{token}"): meaning} for label, meaning in meanings.items()}
+            draft.ask(f"what {token} in `{conditions.name}` means", choices)
 
 
 def _condition_of_reads(sample: Sample) -> None:
-    """`get if_none_match=t1` asks for the content only if the object has another tag by now."""
+    """`get if_none_match=t1` requests the content only if the object's tag has changed."""
     fields = [each for each in sample.free("ifabsent") if each.inputs() and not each.inputs(_CHANGES)]
     if not sample.draft.having("ifabsent"):
         sample.give("ifabsent", fields[:1])
 
 
 def _tags_without_expected_tags(sample: Sample) -> None:
-    """`put etag=t1`, `get etag=t1`. Unless the store has conditions and the name is sure, the tags are a question."""
+    """`put etag=t1`, `get etag=t1`. Ask about the tags, unless the store has conditions and the name is unambiguous."""
     draft, kinds = sample.draft, {"get" if "head" in stems(kind) else kind for kind in sample.present}
     if draft.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
         return
@@ -122,18 +131,21 @@ def _tags_without_expected_tags(sample: Sample) -> None:
 
 
 def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
-    """Whether reads and writes have tags. Under a vague name, half of those of reads must be known from writes."""
+    """Return whether reads and writes both have tags.
+
+    With a vague field name, half of the read tags must match writes.
+    """
     rows = [*zip(sample.joined(sample.draft.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
-    given = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
-    shown = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
+    written_tags = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
+    read_tags = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
     if field.stem in _OF_ONE_OBJECT:
-        return bool(given and shown)
+        return bool(written_tags and read_tags)
     is_constant = len(field.answers()) == 1  # it may be the version of the recorder
-    return 2 * len(shown & given) >= len(shown) > 0 and not is_constant
+    return 2 * len(read_tags & written_tags) >= len(read_tags) > 0 and not is_constant
 
 
 def guess_tags(glance: FilePreview) -> bool:
-    """Mirrors `_tags_without_expected_tags`: `etag` may be judged, although it is no condition."""
+    """Mirrors `_tags_without_expected_tags`: an `etag` may be checked even without a condition."""
     return any(stem(field) in _OF_ONE_OBJECT for field in glance.unused)
 
 
@@ -144,14 +156,14 @@ def _flag_for_a_met_condition(sample: Sample) -> None:
 
 
 def _head_is_a_get(sample: Sample) -> None:
-    """`HeadObject etag=t1` is a get that does not tell the content."""
+    """`HeadObject etag=t1` is a get that does not return the content."""
     draft = sample.draft
     for f in [f for f in draft.names if draft.having("tag") and "head" in stems(f)]:
         draft.names[f] = draft.options.get(("f", f), "get")
 
 
 def _only_empty_contents(sample: Sample) -> None:
-    """`get body="" etag=t1`. If no get has another content, the field of the inputs holds the answers too."""
+    """`get body="" etag=t1`. If no other field has the contents of gets, the input field also holds the responses."""
     draft, inputs = sample.draft, sample.having("input")
     if not draft.having("tag") or draft.having("output", "value") or draft.invocations or draft.is_given("input"):
         return
@@ -185,7 +197,7 @@ RULES: Final = (
 
 
 def _named_tags(sample: Sample) -> list[Field]:
-    """The fields named like tags, also those in a map that has no meaning, such as `headers`."""
+    """Return the fields named like tags, including those nested in a free map such as `headers`."""
     draft = sample.draft
     inner = [name for name in draft.free(sample.table.raw) if name.rpartition(".")[0] in draft.free(sample.leaves)]
     return [each for each in (*sample.free(), *map(sample.field, inner)) if each.stem in TAGS and each.answers()]

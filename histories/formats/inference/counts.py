@@ -1,4 +1,4 @@
-"""Asks whether the numbers that changes answer are counts, as in Redis. They may also be codes or ids."""
+"""Asks whether the numbers that updates return are counts, as in Redis. They may also be status codes or ids."""
 
 from typing import Final
 
@@ -22,54 +22,58 @@ def counts_in_answers(survey: ResponseIndex, f: str) -> None:
     draft, kind = survey.draft, survey.names[f]
     if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
-    given = draft.given_meaning(f, ALL, anywhere=False)
+    meaning = draft.given_meaning(f, ALL, anywhere=False)
     subject, key = f"what the responses to {f} mean", ("answers", f"{option_token(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
     if (
-        given is None
+        meaning is None
         and _may_count(survey, f, numbers)
         and not any(draft.given_meaning(f, option_token(n)) for n in numbers)
     ):
         choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
-        draft.questions[subject], given = Ambiguity(subject, choices, only_adds=True), "ok"
-    elif given is None and kind == "delete" and survey.said[f] == {"DELETED"}:  # memcached has another word otherwise
-        said = ("answers", f"{option_token(f)}:DELETED")
-        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, said: "1"}}
+        draft.questions[subject], meaning = Ambiguity(subject, choices, only_adds=True), "ok"
+    # For a missing key, memcached returns a different word.
+    elif meaning is None and kind == "delete" and survey.said[f] == {"DELETED"}:
+        deleted_key = ("answers", f"{option_token(f)}:DELETED")
+        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, deleted_key: "1"}}
         draft.questions[subject] = Ambiguity(subject, choices, only_adds=True)
-    if given in ("ok", COUNT):
-        draft.answers.setdefault(f, {})[ALL] = given
-        if given == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
+    if meaning in ("ok", COUNT):
+        draft.answers.setdefault(f, {})[ALL] = meaning
+        if meaning == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
             survey.said[f] -= numbers  # none of them reports a failure
 
 
-def _may_count(survey: ResponseIndex, f: str, numbers: set[int]) -> bool:
-    kind = survey.names[f]
-    if not numbers or not survey.kinds.isdisjoint(("put-if", "delete-if")) or survey.draft.having("tag"):
+def _may_count(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
+    kind = responses.names[f]
+    if not numbers or not responses.kinds.isdisjoint(("put-if", "delete-if")) or responses.draft.having("tag"):
         return False
     if kind == "delete":
-        return _may_count_deleted(survey, f, numbers)
+        return _may_count_deleted(responses, f, numbers)
     if stems(f)[0] in _OF_REDIS:
         return True
-    if all(given == answer for given, answer in survey.pairs(f) if type(answer) is int) and int in types(numbers):
+    if all(argument == response for argument, response in responses.pairs(f) if type(response) is int) and int in types(
+        numbers
+    ):
         return False  # they repeat the inputs
     if kind == "add":
         return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
-    may_be_text = kind == "append" and not survey.has_lists and survey.are_numbers  # a table makes a number of digits
+    # A table cell of digits is parsed as a number.
+    may_be_text = kind == "append" and not responses.has_lists and responses.are_numbers
     if kind in ("put", "write") or bool in types(numbers) or may_be_text:
         return False
-    lengths = [each for each in numbers if each > 0 and (kind == "append" or each <= len(survey.columns))]
+    lengths = [each for each in numbers if each > 0 and (kind == "append" or each <= len(responses.columns))]
     return 2 * len(lengths) >= len(numbers)
 
 
-def _may_count_deleted(survey: ResponseIndex, f: str, numbers: set[int]) -> bool:
-    """If a plain store answers both 0 and 1, `deletes.py` asks, because a quicker model can judge that."""
-    is_plain = survey.kinds <= {"read", "get", "write", "put", "create", "delete"}
+def _may_count_deleted(responses: ResponseIndex, f: str, numbers: set[int]) -> bool:
+    """Return whether deletes may return counts. `deletes.py` handles 0 and 1 in a plain store, with a faster model."""
+    is_plain = responses.kinds <= {"read", "get", "write", "put", "create", "delete"}
     if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
         return False
     confirmations = {
-        repr(each) for name in survey.named(WRITE_OPS - {"create", "append"}) for each in survey.said[name]
+        repr(each) for name in responses.named(WRITE_OPS - {"create", "append"}) for each in responses.said[name]
     }
-    are_telling = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
+    are_informative = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
     is_of_redis = stems(f)[0] in _OF_REDIS and types(numbers) == {int}
-    has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go answers 0 to everything
-    return are_telling or (is_of_redis and not has_placeholders)
+    has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go records 0 for every operation.
+    return are_informative or (is_of_redis and not has_placeholders)

@@ -1,4 +1,4 @@
-"""A reading while it is inferred: the user's options, the decisions so far, and the open questions."""
+"""A field mapping under construction: the user's options, the decisions so far, and the ambiguities."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -26,7 +26,7 @@ _SHARED: Final = ("rounded", "retry")
 
 
 class MappingBuilder:
-    """The parts of a `FieldMapping`. An option of the user always wins against a guess."""
+    """Collects the parts of a `FieldMapping`. The user's options always override guesses."""
 
     def __init__(self, options: Options, known: FieldMapping) -> None:
         self.options, self.format, self.records = options, known.format, known.records
@@ -47,7 +47,7 @@ class MappingBuilder:
         """The entries of `--answers` that were looked up."""
 
     def reading(self) -> FieldMapping:
-        """The reading so far."""
+        """Return the mapping built so far."""
         fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
         return FieldMapping(
             self.format,
@@ -67,7 +67,7 @@ class MappingBuilder:
         )
 
     def _literal(self) -> list[str]:
-        """The words that the user, or the first choice of a question, takes for what they say."""
+        """Return the tokens that the user, or an ambiguity's first choice, maps to themselves."""
         decided = {(flag, key): meaning for (flag, key), meaning in self.options.items() if key in self.used}
         for question in self.questions.values():
             decided |= next(iter(question.choices.values()), {})
@@ -75,18 +75,18 @@ class MappingBuilder:
         return [key for key, meaning in answers.items() if key.rpartition(":")[2] == meaning]
 
     def _unused(self) -> Iterator[tuple[str, str]]:
-        """The options for absent words and operations. One that repeats the usual meaning is no mistake.
+        """Yield the options that name absent tokens or operations, unless they only restate the default meaning.
 
-        `--f` may list all operations of a recorder, as long as one of them is in the file.
+        `--f` may list all of a recorder's operations, as long as one of them is in the file.
         """
-        listed = {each for (flag, name), meant in self.options.items() if flag == "f" for each in (name, meant)}
+        listed = {each for (flag, name), kind in self.options.items() if flag == "f" for each in (name, kind)}
         renames = not listed.isdisjoint((*self.names, *self.names.values()))
         for (flag, name), meaning in self.options.items():
             if flag == "f" and not renames and meaning not in (name, operation(name)):
                 yield flag, name
             elif flag == "answers" and name not in self.used and name not in self.invocations:
-                said = name.rpartition(":")[2].strip('"')
-                if meaning not in ("value", known_meaning(said)):
+                token = name.rpartition(":")[2].strip('"')
+                if meaning not in ("value", known_meaning(token)):
                     yield flag, name
 
     def is_given(self, meaning: str) -> bool:
@@ -98,22 +98,27 @@ class MappingBuilder:
         return [field for meaning in meanings for field in self.fields.get(meaning, ())]
 
     def free(self, fields: Iterable[str]) -> list[str]:
-        """Those of the fields that have no meaning yet."""
+        """Return the fields that have no meaning yet."""
         taken = {field for meaning, names in self.fields.items() if meaning not in _SHARED for field in names}
         return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
     def give(self, meaning: str, *fields: str) -> None:
-        """Give the meaning to these fields too, unless the user has said which fields have it."""
+        """Add fields to a meaning, unless the user has specified that meaning's fields."""
         if fields and not self.is_given(meaning):
             self.fields[meaning] = (*self.having(meaning), *fields)
 
     def ask(self, subject: str, choices: Mapping[str, Options], doubt: UnsupportedChoice | None = None) -> None:
-        """Note a question, if there are several choices or a doubt. The caller takes the first choice."""
+        """Record an ambiguity if there are several choices or an unsupported one.
+
+        The caller applies the first choice.
+        """
         if len(choices) > 1 or doubt:
             self.questions.setdefault(subject, Ambiguity(subject, choices, doubt))
 
     def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
-        """Take the first of the choices, each of which has a field for some meanings, and ask about the others."""
+        """Apply the first choice that agrees with the user's options, and ask about the rest. Each maps meanings to
+        fields.
+        """
         allowed = [each for each in choices if all(f in self.having(m) for m, f in each.items() if self.is_given(m))]
         labels = (", ".join(f"{m} `{f}`" if f else f"no {m}" for m, f in each.items()) for each in allowed)
         options = ({("fields", meaning): field for meaning, field in each.items()} for each in allowed)
@@ -125,7 +130,7 @@ class MappingBuilder:
                 self.fields[meaning] = tuple(filter(None, field.split("+")))
 
     def name(self, functions: Iterable[str]) -> None:
-        """Find the names that models have for these operations."""
+        """Determine the kind of each recorded operation name."""
         if self.is_for_own_model:
             self.names = dict.fromkeys(sorted(functions), OWN)
             return
@@ -140,7 +145,9 @@ class MappingBuilder:
                 self.names[vague[0]] = kind
 
     def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
-        """The meaning that the user gives to a word: for this operation, or else for all."""
+        """Return the user's meaning for the token `said` of operation `f`. With `anywhere`, fall back to unqualified
+        entries.
+        """
         if not self.options:
             return None
         keys = [
@@ -148,12 +155,15 @@ class MappingBuilder:
             f"{self.names.get(f)}:{said}",
             *[said, said.strip('"'), f'"{said}"'] * anywhere,
         ]
-        given = [key for key in keys if ("answers", key) in self.options]
-        self.used.update(given)
-        return self.options["answers", given[0]] if given else None
+        matching_keys = [key for key in keys if ("answers", key) in self.options]
+        self.used.update(matching_keys)
+        return self.options["answers", matching_keys[0]] if matching_keys else None
 
     def meaning(self, said: str, meanings: Sequence[str], f: str = "", doubt: UnsupportedChoice | None = None) -> str:
-        """The first meaning that a word may have, with a question about the others. With `f`, only for that one."""
+        """Return a token's first possible meaning, and ask about the others.
+
+        `f` limits the question to one operation.
+        """
         if len(meanings) == 1 and not doubt:
             return meanings[0]
         key, subject = (
@@ -162,6 +172,6 @@ class MappingBuilder:
         of_all = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
         subject = {ALL: of_all, ECHO: f"why {f} returns its input"}.get(said, subject)
         choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
-        only_excuses = [*meanings] == ["false", "info"] and not doubt  # an unknown outcome allows a refusal too
+        only_excuses = [*meanings] == ["false", "info"] and not doubt  # An unknown outcome includes a rejection.
         self.questions.setdefault(subject, Ambiguity(subject, choices, doubt, only_excuses))
         return meanings[0]

@@ -1,7 +1,7 @@
-"""The rule for errors: one that is not known to be a timeout or a lost connection may be an answer.
+"""Asks about errors that may be definite results, as opposed to timeouts and lost connections.
 
-An operation of unknown outcome proves nothing, so a history whose errors are all taken for that is easily valid. But
-`StoreError` may say that a read found nothing, or that a write was refused. So such an error becomes a question.
+An indeterminate operation adds no constraint, so treating every error as indeterminate can hide violations. For
+example, `StoreError` may mean that a read found nothing, or that a write was rejected.
 """
 
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from .draft import MappingBuilder
 from .response_index import TESTING
 
 _NAMED: Final = 4
-"""With more doubtful errors of one operation, an option names them all as `<other>`."""
+"""If an operation has more ambiguous errors than this, the option refers to all of them as `<other>`."""
 
 
 def is_unspecific(error: object) -> bool:
@@ -23,7 +23,7 @@ def is_unspecific(error: object) -> bool:
 
 
 def answers_in(error: object, kind: str) -> Sequence[str]:
-    """The answers that this error of such an operation may stand for."""
+    """Return the definite meanings that the error may have for this operation kind."""
     if is_lost(error) or (is_known_word(error) and not is_unspecific(error)):
         return []
     if kind in READ_OPS - {"generate", "size"}:
@@ -36,10 +36,10 @@ def answers_in(error: object, kind: str) -> Sequence[str]:
 
 
 class DoubtfulErrors:
-    """The errors that were taken for unknown outcomes, and may be answers. They make one question together.
+    """Collects the errors that may be definite results, and combines them into one ambiguity.
 
-    An answer only adds to what a history must explain. So if it is valid with all errors as answers, it is valid with
-    any of them, and a thousand different messages need no more readings than one.
+    A definite result only adds constraints. A history that is valid with all errors as results is therefore valid with
+    any subset, so a thousand different messages need no more checks than one.
     """
 
     def __init__(self, draft: MappingBuilder) -> None:
@@ -47,31 +47,33 @@ class DoubtfulErrors:
         self.meanings: dict[str, dict[str, Sequence[str]]] = {}
 
     def decide(self, f: str, said: str, meanings: Sequence[str]) -> str:
-        """The meaning that the user gives to all other errors; else the first one, until the question is answered."""
-        if given := self.draft.given_meaning(f, OTHER):
-            return given
+        """Return the user's meaning for `<other>` if there is one. Otherwise, record the error and return its first
+        meaning.
+        """
+        if user_meaning := self.draft.given_meaning(f, OTHER):
+            return user_meaning
         self.meanings.setdefault(f, {})[said] = meanings
         return meanings[0]
 
     def ask(self) -> None:
-        """Note the question. Its second choice takes each error in its second meaning, and so on."""
+        """Record the ambiguity. Choice n gives each error its nth meaning, or its last if it has fewer."""
         entries: dict[str, Sequence[str]] = {}
         for f, errors in self.meanings.items():
             named = errors if len(errors) <= _NAMED else {OTHER: max(errors.values(), key=len)}
-            entries |= {f"{option_token(f)}:{said}": meanings for said, meanings in named.items()}
+            entries |= {f"{option_token(f)}:{token}": meanings for token, meanings in named.items()}
         choices = {}
-        for place in range(max(map(len, entries.values()), default=0)):
-            options = {("answers", key): meanings[min(place, len(meanings) - 1)] for key, meanings in entries.items()}
+        for index in range(max(map(len, entries.values()), default=0)):
+            options = {("answers", key): meanings[min(index, len(meanings) - 1)] for key, meanings in entries.items()}
             label = " or ".join(dict.fromkeys(MEANINGS.get(each, each) for each in options.values()))
             choices[f"{label}, otherwise" if label in choices else label] = options
         if len(choices) > 1:
-            # `fail` of a read drops it, as `info` does. Of a change, it says more.
+            # For a read, `fail` and `info` both drop the operation. For an update, `fail` is the stronger claim.
             firsts = ((f, meanings[0]) for f, errors in self.meanings.items() for meanings in errors.values())
             only_adds = all(first == "info" or self.draft.names.get(f) in READ_OPS - TAKING for f, first in firsts)
             self.draft.questions[self._subject()] = Ambiguity(self._subject(), choices, only_adds=only_adds)
 
     def _subject(self) -> str:
-        first, *others = sorted({said for errors in self.meanings.values() for said in errors})
+        first, *others = sorted({token for errors in self.meanings.values() for token in errors})
         first = first if len(first) <= 60 else f"{first[:60]}…"
         if others:
             return f"what `{first}` and {len(others):,} other error{'s' * (len(others) > 1)} mean"

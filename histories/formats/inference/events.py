@@ -1,4 +1,4 @@
-"""Infers how records are events: which are invocations, how they make pairs, and their order."""
+"""Infers the layout of an event log: which records are invocations, how they pair up, and their order."""
 
 from collections.abc import Sequence
 from functools import cache
@@ -16,17 +16,17 @@ from .pairing import Pairing
 from .rules import first
 
 SAMPLE: Final = 1000
-"""How many records show the structure of a file."""
+"""The number of records used to infer a file's structure."""
 
 
 class Events(Intervals):
-    """The search for events. Their times have units as those of intervals do."""
+    """Searches for an event layout. Time units are inferred as for intervals."""
 
     def events(self, f: Sequence[str | None], *, by_word: bool) -> bool:
         """Find the field that tells invocations from completions, and those that pair and order them."""
         draft, free = self.draft, self.draft.free(self.columns)
-        who = self.table.first(self.candidates("client", bool)[:1])
-        rows = [row for row in range(f.index(next(filter(None, f))), len(who)) if who[row] != NEMESIS]
+        clients = self.table.first(self.candidates("client", bool)[:1])
+        rows = [row for row in range(f.index(next(filter(None, f))), len(clients)) if clients[row] != NEMESIS]
         for field in draft.having("type") or dict.fromkeys((*named("type", free), *free)):
             types = _TypeField(self, field, rows, by_word=by_word)
             opening = types.opening()
@@ -44,7 +44,7 @@ class Events(Intervals):
     def _order(self, rows: Sequence[int]) -> None:
         """Find the index and the time of events. A field that contradicts the order of the lines is never ignored."""
         draft, times = self.draft, cache(lambda field: self.times(field, rows))
-        who = values_at(self.table.joined(draft.having("id") or draft.having("client")), rows)
+        clients = values_at(self.table.joined(draft.having("id") or draft.having("client")), rows)
         draft.give("index", *self.candidates("index", lambda each: len({*times(each)}) == len(rows))[:1])
         free = draft.free(self.columns)
         known = self.candidates("time", lambda each: any(map(is_time, self.columns[each])))
@@ -55,35 +55,35 @@ class Events(Intervals):
         known = known or [*map("+".join, product(calls, ends))]
 
         def reorders(field: str) -> bool:
-            moments, last = times(field) if candidate_meanings(field).keys() <= {"time"} else [], dict[Any, Any]()
-            if None in moments or moments == sorted(moments):
+            timestamps, last = times(field) if candidate_meanings(field).keys() <= {"time"} else [], dict[Any, Any]()
+            if None in timestamps or timestamps == sorted(timestamps):
                 return False
-            for client, moment in zip(who, moments, strict=True):
-                if moment < last.get(client, moment):
+            for client, timestamp in zip(clients, timestamps, strict=True):
+                if timestamp < last.get(client, timestamp):
                     return False
-                last[client] = moment
-            return len({*moments}) > 0.7 * len(moments)
+                last[client] = timestamp
+            return len({*timestamps}) > 0.7 * len(timestamps)
 
         rivals = [each for each in free if each not in known[:1] and reorders(each)]
         choices = [*known[:1], *rivals] if known else [*rivals, ""]
         draft.choose("which field is the time", [{"time": each} for each in choices])
-        self.units(rows, who)
+        self.units(rows, clients)
 
 
 class _Opening(NamedTuple):
-    """The types of invocations. Unless they are sure, they count only if all events make pairs."""
+    """The event types that mark invocations. Unless `is_sure`, they are accepted only if all events pair up."""
 
     words: list[Any]
     is_sure: bool
 
 
 class _TypeField:
-    """A field that may have the types of events, with those of the same name in other maps. `said` has its words."""
+    """A candidate for the event type field, merged with same-named fields in other maps. `said` holds its values."""
 
     def __init__(self, search: Intervals, field: str, rows: Sequence[int], *, by_word: bool) -> None:
         self.draft, self.field, self.rows, self.by_word = search.draft, field, rows, by_word
-        alike = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
-        self.names = self.draft.having("type") or [*dict.fromkeys((field, *alike))]
+        same_named = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
+        self.names = self.draft.having("type") or [*dict.fromkeys((field, *same_named))]
         self.column = search.table.first(self.names)
         self.said = dict.fromkeys(each for each in values_at(self.column, rows) if each not in (None, CONNECT_ERROR))
         self.is_named = self.draft.is_given("type") or "type" in candidate_meanings(field)
@@ -97,38 +97,38 @@ class _TypeField:
         return found if found and found.words else None
 
     def events(self, opening: _Opening, f: Sequence[str | None]) -> list[int] | None:
-        """The rows of the first events; None if the types are not sure, and some operation has none."""
+        """Return the rows of the first events, or None if `opening` is uncertain and some operation has no type."""
         if not opening.is_sure and any(f[row] and self.column[row] is None for row in self.rows):
             return None
         typed = [row for row in self.rows[:SAMPLE] if self.column[row] in self.said]
         if not opening.is_sure or len(self.said) == 2:
             return typed
-        return [row for row in typed if f[row] or known_meaning(self.column[row])]  # others may be notes of the test
+        return [row for row in typed if f[row] or known_meaning(self.column[row])]  # Other rows may be log messages.
 
 
 def _only_completions(types: _TypeField) -> _Opening | None:
     """`type=ok` and no `invoke`: these are Jepsen's events, so the error can say that their invocations are missing."""
-    is_so = types.field == "type" and types.said.keys() <= {"ok", "fail", "info"}
-    return _Opening(["invoke"], types.is_sure) if is_so else None
+    applies = types.field == "type" and types.said.keys() <= {"ok", "fail", "info"}
+    return _Opening(["invoke"], types.is_sure) if applies else None
 
 
 def _first_word(types: _TypeField) -> _Opening | None:
     """`dir=>` and `dir=<`. Where no known word was found, the first event is an invocation."""
-    is_so = not types.by_word and (types.is_named or not candidate_meanings(types.field))
-    return _Opening([*types.said][:1], types.is_sure) if is_so else None
+    applies = not types.by_word and (types.is_named or not candidate_meanings(types.field))
+    return _Opening([*types.said][:1], types.is_sure) if applies else None
 
 
 def _known_words(types: _TypeField) -> _Opening | None:
     """`event=call`, or the word of `--answers ask=invoke`."""
-    given = [said for (_, said), meaning in types.draft.options.items() if meaning == "invoke"]
-    words = [each for each in types.said if (option_token(each) in given if given else invokes(each))]
+    user_tokens = [token for (_, token), meaning in types.draft.options.items() if meaning == "invoke"]
+    words = [each for each in types.said if (option_token(each) in user_tokens if user_tokens else invokes(each))]
     return _Opening(words, types.is_sure) if words else None
 
 
 def _first_of_two_words(types: _TypeField) -> _Opening | None:
     """`phase=B` and `phase=E`. Under a known name, this wins against two fields that only look like times."""
-    is_so = types.is_sure and "outcome" not in candidate_meanings(types.field) and len(types.said) == 2
-    return _Opening([*types.said][:1], is_sure=False) if is_so else None
+    applies = types.is_sure and "outcome" not in candidate_meanings(types.field) and len(types.said) == 2
+    return _Opening([*types.said][:1], is_sure=False) if applies else None
 
 
 OPENING_RULES: Final = (_only_completions, _first_word, _known_words, _first_of_two_words)

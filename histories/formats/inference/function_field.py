@@ -1,4 +1,4 @@
-"""Infers the field that names the operation: by an official name, else by the most known operations."""
+"""Infers the field that names the operation. It prefers a standard field name, then the most known operations."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -14,7 +14,7 @@ from .rules import any_holds
 
 
 def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[Any]]) -> None:
-    """Give the meaning `f` to the best field, and to its kin in other maps."""
+    """Assign the meaning `f` to the best field, and to related fields in other maps."""
     candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
     fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
     if own := {*draft.options.get(OWN_MODEL, "").splitlines()}:
@@ -38,7 +38,7 @@ class _Candidate:
         self.known = sum(operation(each) in OPERATIONS or ("f", each) in draft.options for each in self.texts)
 
     def doubtfulness(self) -> tuple[Any, ...]:
-        """The less, the likelier the field names the operation."""
+        """Return a sort key that puts the most likely field first."""
         is_official = _named_like_operations(self) and stem(self.field) in OFFICIAL and self.texts
         may_be_types = len(self.said) == 2 and any(map(invokes, self.texts))  # `send` and `recv`
         has_other_use = may_be_types or holds_urls(self.field, self.texts)

@@ -1,4 +1,4 @@
-"""Guesses whether the inference would read a file of a known format in another way than the constant reading."""
+"""Predicts cheaply whether inference would interpret a file differently from its format's fixed field mapping."""
 
 from dataclasses import replace
 from typing import Final
@@ -23,6 +23,6 @@ RULES: Final = (
 
 
 def needs_inference(glance: FilePreview, records: int) -> bool:
-    """Whether any guess holds for this file of so many records."""
+    """Return whether any rule calls for full inference. `records` is the number of records in the file."""
     unused = [field for field in glance.unused if not unknown_fields.is_inert(glance, field, records)]
     return any_holds(RULES, replace(glance, unused=unused))

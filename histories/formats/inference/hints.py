@@ -1,4 +1,4 @@
-"""Signs of the meaning of an unknown word or answer, taken from its form."""
+"""Heuristics that guess the meaning of an unknown status or response from its form."""
 
 import re
 from collections.abc import Collection, Iterable
@@ -13,7 +13,7 @@ _NEGATIVE: Final = (
 
 
 def is_negative(value: object) -> bool:
-    """Whether an unknown word cannot report a success, by its parts: `NotLeader`, `quota_exceeded`, `unreachable`."""
+    """Return whether the token contains a negative word, as in `NotLeader`, `quota_exceeded` or `unreachable`."""
     return isinstance(value, str) and re.search(_NEGATIVE, " ".join(parts_of(value))) is not None
 
 
@@ -23,23 +23,22 @@ def invokes(said: object) -> bool:
 
 
 def is_taken(value: object) -> bool:
-    """Whether the word says that somebody holds a lock."""
+    """Return whether the token means that a lock is held."""
     return stems(str(value))[0] in TAKEN
 
 
 def proves_answer(value: Any, written: Collection[Any]) -> bool:
-    """Whether the value shows that a read was answered. Recorders write 0, -1 or a word where it was not."""
+    """Return whether the value proves that a read succeeded. Failed reads often record 0, -1 or a status word."""
     if type(value) is str:
         return value in written and not is_blank(value)
     return bool(value) and value != -1 and value is not True
 
 
 def types(values: Iterable[Any]) -> set[type]:
-    """The types of the values."""
     return {*map(type, values)}
 
 
 def elements(values: Iterable[Any]) -> set[Any]:
-    """The values, with its elements in place of each list, and without null and truths."""
-    found = (each for value in values for each in (value if type(value) is tuple else (value,)))
-    return {each for each in found if each is not None and type(each) is not bool}
+    """Return the values with lists flattened by one level, omitting null and booleans."""
+    flattened = (each for value in values for each in (value if type(value) is tuple else (value,)))
+    return {each for each in flattened if each is not None and type(each) is not bool}

@@ -20,7 +20,7 @@ _IN_URL: Final = UnsupportedChoice("a key, a value or a condition", "record it i
 
 
 def infer_identities(sample: Sample) -> None:
-    """`worker=3 register=x`: give the meanings `client`, `key` and `node`."""
+    """`worker=3 register=x`: assign the meanings `client`, `key` and `node`."""
     for rule in RULES:
         rule(sample)
 
@@ -37,7 +37,9 @@ def _named_key(sample: Sample) -> None:
 
 
 def _choose(sample: Sample, meaning: str) -> None:
-    """Take the likeliest field. Fields that are never filled together are one, and other fields are a question."""
+    """Choose the most likely field. Merge it with fields that are never filled in the same row, or ask about its
+    rivals.
+    """
     fields = [each for each in sample.free(meaning) if not each.is_thing]
     fields = [each for each in fields if not _are_endpoints(sample, each, has_rivals=len(fields) > 1)]
     if not fields or sample.draft.having(meaning):
@@ -53,7 +55,7 @@ def _choose(sample: Sample, meaning: str) -> None:
 
 
 def _doubtfulness(field: Field) -> tuple[bool, bool]:
-    """Whether the field is constant, and whether it has gaps."""
+    """Return a sort key that ranks constant fields, and then fields with gaps, as less likely."""
     return len(field.inputs()) <= 1 and field.stem not in OFFICIAL, None in field.asked
 
 
@@ -64,7 +66,7 @@ def _urls_in(field: Field, kinds: Collection[str] | None = None) -> set[Url]:
 
 
 def _are_endpoints(sample: Sample, field: Field, *, has_rivals: bool) -> bool:
-    """Whether the field has URLs such as `/v3/kv/put`, which say what was done and not to which object."""
+    """Return whether the field has URLs such as `/v3/kv/put`, which name the operation instead of the object."""
     if not any(url.ends_with_operation or url.others for url in _urls_in(field)):
         return False
     return has_rivals or len({*objects_in(field.asked, sample.kinds)}) <= 1
@@ -100,9 +102,9 @@ def _space_of_keys(sample: Sample) -> None:
     if draft.is_given("key"):
         return
     for field in sample.free():
-        said = field.inputs()
-        is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(said))
-        if is_space and 1 < len(said) < len(sample.kinds):
+        values = field.inputs()
+        is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(values))
+        if is_space and 1 < len(values) < len(sample.kinds):
             things = [each.name for each in sample.free("key") if each.is_thing and sample.free("value")]
             draft.fields["key"] = (field.name, *(draft.having("key") or things[:1]))
 
@@ -131,7 +133,7 @@ def _machine_of_clients(sample: Sample) -> None:
 
 
 def _named_server(sample: Sample) -> None:
-    """`node=n1` beside a client. Without a client, it may be that."""
+    """`node=n1` is the server if there is a client field. Otherwise, it may be the client."""
     if sample.draft.having("client"):
         sample.give("node", sample.free("node")[:1])
 

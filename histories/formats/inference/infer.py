@@ -1,4 +1,4 @@
-"""The steps of inference, in their order."""
+"""Runs the inference steps in order."""
 
 from typing import TYPE_CHECKING
 
@@ -12,9 +12,9 @@ if TYPE_CHECKING:
 
 
 def infer(records: "Table | History", options: Options = NO_OPTIONS) -> FieldMapping:
-    """The reading of records. A history comes from a format whose fields are known, so only its answers are open.
+    """Infer a field mapping. A `History` already has known fields, so only its responses are inferred.
 
-    Raises `HistoryError` with advice if the records allow no reading.
+    Raises `HistoryError` with advice if no mapping fits the records.
     """
     if isinstance(records, History):
         draft = MappingBuilder(options, records.reading or FieldMapping())

@@ -1,4 +1,4 @@
-"""Infers when whole operations began and ended, and the units of times."""
+"""Infers the start and end fields of records that describe whole operations, and their time units."""
 
 import re
 from collections import defaultdict
@@ -21,24 +21,27 @@ from .rules import Choices, first
 
 
 class Intervals:
-    """The search for the times of records, before it is known which of them belong to an operation."""
+    """Searches a table for time fields. This runs before the records are grouped into operations."""
 
     def __init__(self, draft: MappingBuilder, table: Table) -> None:
         self.draft, self.table = draft, table
         self.columns = {field: table.column(field, table.raw) for field in table.raw if table.types[field] != {dict}}
 
     def missing(self, what: str, option: str) -> HistoryError:
-        """The error for a file in which no field has a needed meaning."""
+        """Build the error for a required field that was not found."""
         why = f"cannot find a field for {what}: pass --fields {option} (available fields: {', '.join(self.columns)})"
         return HistoryError(why, self.table.source.path)
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:
-        """The field that the user gave; else those that fit by name and values."""
+        """Return the field that the user specified, or otherwise the free fields whose names and values fit."""
         is_given, free = self.draft.is_given(meaning), self.draft.free(self.columns)
         return self.draft.having(meaning)[:1] if is_given else [*filter(fits, named(meaning, free))]
 
     def times(self, field: str, rows: Sequence[int]) -> list[Any]:
-        """The times in a field, in their own unit; none if it holds something else."""
+        """Return a field's times, with numbers unscaled and dates in nanoseconds.
+
+        Return [] if it holds other values.
+        """
         values = [None if never_came(each) else each for each in values_at(self.table.column(field), rows)]
         try:
             return [each if type(each) in (int, float, type(None)) else nanoseconds(each, 1) for each in values]
@@ -47,13 +50,13 @@ class Intervals:
 
     def interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
         """Find two times, or a time and a duration, in each record. With `by_name`, the call needs a known name."""
-        found = _TimeFields(self, rows, by_name=by_name)
-        if by_name and not found.calls and not self.draft.having("return"):
+        time_fields = _TimeFields(self, rows, by_name=by_name)
+        if by_name and not time_fields.calls and not self.draft.having("return"):
             return False
-        choices = first(RULES, found) or []
+        choices = first(RULES, time_fields) or []
         self.draft.choose("which fields hold the times", choices)
         if choices:
-            self.units(rows, found.clients)
+            self.units(rows, time_fields.clients)
         return bool(choices)
 
     def _timed(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
@@ -62,10 +65,13 @@ class Intervals:
         return [each for each in cells if not any(map(never_came, each[1:]))]
 
     def is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
-        """Whether clients do one thing at a time, if a time is the call or the return."""
-        ((clock, stamp), (_, took)), timed = fields.items(), self._timed(fields.values(), rows, clients)
-        unit = normalize_name(stamp)[1] or unit_of([each[1] for each in timed])
-        units = {clock: unit, "duration": normalize_name(took)[1] or unit} | self.draft.units
+        """Return whether no client has overlapping operations.
+
+        `fields` names a call or return time, then a duration.
+        """
+        ((clock, time_field), (_, duration_field)), timed = fields.items(), self._timed(fields.values(), rows, clients)
+        unit = normalize_name(time_field)[1] or unit_of([each[1] for each in timed])
+        units = {clock: unit, "duration": normalize_name(duration_field)[1] or unit} | self.draft.units
         return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
 
     def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
@@ -85,21 +91,21 @@ class Intervals:
         return unit_of(times, self.table.count_times(fields))
 
     def _doubt_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
-        """Ask for the unit of the time or of the duration, if only its size suggests one."""
+        """Choose the unit of the time or the duration if it is not stated, and ask about the plausible alternatives."""
         if len(timed) <= 1:
             return
-        draft, (_, time, took) = self.draft, timed[0]
-        doubtful = clock if stated["duration"] or isinstance(took, str) else "duration"
-        usual = draft.units[doubtful]
-        if stated[doubtful] or (doubtful == clock and is_since_1970(time, usual)):
+        draft, (_, time, duration) = self.draft, timed[0]
+        ambiguous = clock if stated["duration"] or isinstance(duration, str) else "duration"
+        usual = draft.units[ambiguous]
+        if stated[ambiguous] or (ambiguous == clock and is_since_1970(time, usual)):
             return
-        loads = {unit: _load(timed, draft.units | {doubtful: unit}, clock) for unit in (usual, *UNITS)}
+        loads = {unit: _load(timed, draft.units | {ambiguous: unit}, clock) for unit in (usual, *UNITS)}
         possible = {unit: load for unit, load in loads.items() if load is not None}
-        facts = _Units(usual, possible, time if doubtful == clock else None)
+        facts = _Units(usual, possible, time if ambiguous == clock else None)
         likely = first(UNIT_RULES, facts) or [usual]
         likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
-        name, draft.units[doubtful] = draft.having(doubtful)[0], likely[0]
-        draft.ask(f"the unit of `{name}`", {unit: field_option(doubtful, name, unit=unit) for unit in likely})
+        name, draft.units[ambiguous] = draft.having(ambiguous)[0], likely[0]
+        draft.ask(f"the unit of `{name}`", {unit: field_option(ambiguous, name, unit=unit) for unit in likely})
 
 
 class _TimeFields:
@@ -116,13 +122,13 @@ class _TimeFields:
 
     @cached_property
     def sure_ends(self) -> list[str]:
-        """The ends whose names have no other meaning, and that hold times."""
+        """The end fields that hold times and whose names are unambiguous."""
         ends = [field for field in self.ends if self.draft.is_given("return") or _has_one_meaning(field)]
         return [field for field in ends if self.times(field) or any(map(is_time, self.values(field)))]
 
     @cached_property
     def clocks(self) -> list[str]:
-        """The fields that hold times, and whose names say nothing else."""
+        """The fields that hold times and whose names suggest no other meaning."""
         free = self.draft.free(self.search.columns)
         clocks = [
             f
@@ -134,12 +140,14 @@ class _TimeFields:
     @cached_property
     def durations(self) -> list[str]:
         """The fields that are named like durations, or else those whose names only give a unit."""
-        found = named("duration", self.draft.free(self.search.columns))
-        found = found or [field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)]
-        return self.draft.having("duration") or [field for field in found if any(map(is_time, self.values(field)))]
+        fields = named("duration", self.draft.free(self.search.columns))
+        fields = fields or [
+            field for field in self.clocks if normalize_name(field)[1] and not candidate_meanings(field)
+        ]
+        return self.draft.having("duration") or [field for field in fields if any(map(is_time, self.values(field)))]
 
     def may_be_call(self, field: str) -> bool:
-        """Whether nine tenths of the values are times. One is enough in a full column named `call` or `start`."""
+        """Return whether over 90% of the values are times. One suffices in a gapless `call` or `start` column."""
         is_sure = stem(field) in ("call", "start") and None not in self.values(field)
         return sum(map(is_time, self.values(field))) > (0 if is_sure else 0.9 * len(self.rows))
 
@@ -149,7 +157,7 @@ class _TimeFields:
         return not any(a > b for a, b in both) and not all(a == b for a, b in both)
 
     def is_interval(self, call: str, end: str) -> bool:
-        """Whether the fields are ordered, lie on one clock, and let each client do one thing at a time."""
+        """Return whether the fields are ordered, use the same clock, and give no client overlapping operations."""
         if not self.is_ordered(call, end):
             return False
         both = self._both(call, end)
@@ -168,60 +176,69 @@ class _TimeFields:
         return len(distinct) < len(self.rows) / 2 and 200 in distinct and all(map(known_meaning, distinct))
 
 
-def _named_call_and_return(found: _TimeFields) -> Choices:
+def _named_call_and_return(fields: _TimeFields) -> Choices:
     """`start` and `end`. Other intervals are offered too, unless the call has a usual name or a monotonic clock."""
-    if not found.calls or not found.sure_ends:
+    if not fields.calls or not fields.sure_ends:
         return None
-    call = found.calls[0]
-    pairs = [(call, found.sure_ends[0])]
+    call = fields.calls[0]
+    pairs = [(call, fields.sure_ends[0])]
     if stem(call) not in OFFICIAL and not re.search("mono|perf", stem(call)):
-        pairs += [pair for pair in found.intervals(found.calls, found.sure_ends) if pair != pairs[0]]
-    if not any(found.is_interval(*pair) or stem(pair[0]) in OFFICIAL for pair in pairs):  # a name may mislead
-        pairs += found.intervals(filter(found.may_be_call, found.clocks), found.sure_ends)
+        pairs += [pair for pair in fields.intervals(fields.calls, fields.sure_ends) if pair != pairs[0]]
+    if not any(fields.is_interval(*pair) or stem(pair[0]) in OFFICIAL for pair in pairs):  # a name may mislead
+        pairs += fields.intervals(filter(fields.may_be_call, fields.clocks), fields.sure_ends)
     return _as_choices(pairs)
 
 
-def _ambiguous_return(found: _TimeFields) -> Choices:
-    """`sent` and `response`. The second name could also be that of an answer, so its values decide."""
-    return _as_choices(found.intervals(found.calls, found.ends)[:1])
+def _ambiguous_return(fields: _TimeFields) -> Choices:
+    """`sent` and `response`. The second field could also hold a result, so its values decide."""
+    return _as_choices(fields.intervals(fields.calls, fields.ends)[:1])
 
 
-def _unnamed_clocks(found: _TimeFields) -> Choices:
+def _unnamed_clocks(fields: _TimeFields) -> Choices:
     """`a` and `b`: any two clocks that form an interval. If a duration is recorded too, they must agree with it."""
-    if found.draft.having("duration"):
+    if fields.draft.having("duration"):
         return None
-    recorded = named("duration", found.durations)
-    clocks = [field for field in found.clocks if not (recorded and "time" in candidate_meanings(field))]
-    pairs = found.intervals(found.calls or filter(found.may_be_call, clocks), found.sure_ends or clocks)
+    recorded = named("duration", fields.durations)
+    clocks = [field for field in fields.clocks if not (recorded and "time" in candidate_meanings(field))]
+    pairs = fields.intervals(fields.calls or filter(fields.may_be_call, clocks), fields.sure_ends or clocks)
     if recorded:
-        pairs = [(a, b) for a, b in pairs if _measure(found.times(a), found.times(b), found.values(recorded[0]))]
+        pairs = [(a, b) for a, b in pairs if _measure(fields.times(a), fields.times(b), fields.values(recorded[0]))]
     return _as_choices(pairs)
 
 
-def _merely_ordered(found: _TimeFields) -> Choices:
-    """`sent` and `response`, of a client with several open operations. A duration is trusted more."""
-    pairs = [] if found.durations else [pair for pair in product(found.calls, found.ends) if found.is_ordered(*pair)]
+def _merely_ordered(fields: _TimeFields) -> Choices:
+    """`sent` and `response`, where a client has overlapping operations. A duration field takes precedence."""
+    pairs = (
+        [] if fields.durations else [pair for pair in product(fields.calls, fields.ends) if fields.is_ordered(*pair)]
+    )
     return _as_choices(pairs[:1])
 
 
-def _time_and_duration(found: _TimeFields) -> Choices:
+def _time_and_duration(fields: _TimeFields) -> Choices:
     """`timestamp` and `latency`. The time may be the call or the return."""
-    stamps = named("time", found.clocks)
-    if not stamps and not found.by_name:
-        stamps = [field for field in found.clocks if field not in found.durations]
-    stamps = [f for f in stamps if found.may_be_call(f) and len({*found.values(f)}) > (len(found.rows) > 1)]
-    returns = found.sure_ends or [*filter(found.may_be_call, found.ends)]
-    anchors = [("call", field) for field in found.calls[:1]] or [("return", field) for field in returns[:1]]
+    stamps = named("time", fields.clocks)
+    if not stamps and not fields.by_name:
+        stamps = [field for field in fields.clocks if field not in fields.durations]
+    stamps = [f for f in stamps if fields.may_be_call(f) and len({*fields.values(f)}) > (len(fields.rows) > 1)]
+    returns = fields.sure_ends or [*filter(fields.may_be_call, fields.ends)]
+    anchors = [("call", field) for field in fields.calls[:1]] or [("return", field) for field in returns[:1]]
     if not anchors or not _has_one_meaning(anchors[0][1]):  # `request` may be a counter
         anchors += product(("call", "return"), stamps)
-    choices = [{end: field, "duration": took} for end, field in anchors for took in found.durations if took != field]
-    return [each for each in choices if found.search.is_sequential(each, found.rows, found.clients)] or choices or None
+    choices = [
+        {end: field, "duration": duration}
+        for end, field in anchors
+        for duration in fields.durations
+        if duration != field
+    ]
+    return (
+        [each for each in choices if fields.search.is_sequential(each, fields.rows, fields.clients)] or choices or None
+    )
 
 
-def _calls_only(found: _TimeFields) -> Choices:
+def _calls_only(fields: _TimeFields) -> Choices:
     """`call` and no `return`: a file in the format `paired` in which no operation has returned."""
-    is_so = found.calls == ["call"] and found.search.table.format == "paired" and len(found.clocks) <= 1
-    return [{"call": "call"}] if is_so else None
+    applies = fields.calls == ["call"] and fields.search.table.format == "paired" and len(fields.clocks) <= 1
+    return [{"call": "call"}] if applies else None
 
 
 RULES: Final = (
@@ -232,7 +249,7 @@ RULES: Final = (
     _time_and_duration,
     _calls_only,
 )
-"""The ways in which recorders write times, the surest first. The first rule that finds any fields decides."""
+"""The conventions for recording times, most reliable first. The first rule that finds fields decides."""
 
 
 def _as_choices(pairs: Iterable[tuple[str, str]]) -> Choices:
@@ -271,7 +288,7 @@ UNIT_RULES: Final = (_units_that_keep_clients_busy, _any_possible_unit)
 
 
 def _unit_of_a_recent_date(units: _Units) -> list[str]:
-    """`time=1700000000000` may be a date of our years in some unit, whatever the durations suggest."""
+    """`time=1700000000000` may be a recent Unix time in some unit, regardless of the durations."""
     return [] if units.first_time is None else [unit for unit in units.loads if is_recent(units.first_time, unit)]
 
 
@@ -279,23 +296,23 @@ FURTHER_UNIT_RULES: Final = (_unit_of_a_recent_date,)
 
 
 def overlap(clients: Iterable[Any], calls: Iterable[Any], ends: Iterable[Any]) -> float:
-    """The share of operations that begin before the previous one of their client has ended."""
-    own = defaultdict[Any, list[Any]](list)
+    """Return the fraction of a client's consecutive operations that overlap, over all clients."""
+    by_client = defaultdict[Any, list[Any]](list)
     for client, call, end in zip(clients, calls, ends, strict=True):
-        own[client] += [] if None in (client, call, end) else [(call, end)]
-    found = [later[0] < earlier[1] for each in own.values() for earlier, later in pairwise(sorted(each))]
-    return sum(found) / max(len(found), 1)
+        by_client[client] += [] if None in (client, call, end) else [(call, end)]
+    overlaps = [later[0] < earlier[1] for each in by_client.values() for earlier, later in pairwise(sorted(each))]
+    return sum(overlaps) / max(len(overlaps), 1)
 
 
 def _measure(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]) -> bool:
-    """Whether two fields differ by the recorded durations, in any unit. Else they are no times of the operations."""
+    """Return whether `end - call` is roughly proportional to the recorded duration, which may have any unit."""
     rows = [row for row in zip(calls, ends, durations, strict=True) if all(map(is_time, row))]
-    ratios = sorted((end - call) / max(span(took, 1000), 1) for call, end, took in rows)
+    ratios = sorted((end - call) / max(span(duration, 1000), 1) for call, end, duration in rows)
     return bool(ratios) and 0 < ratios[-1 - len(ratios) // 10] < 1.5 * ratios[len(ratios) // 10]
 
 
 def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
-    """The resolutions of measured times and their durations together; 0 for times that somebody may have typed."""
+    """Return the summed resolutions of times and durations in nanoseconds, or 0 if they may be handwritten."""
     _, times, durations = zip(*timed, strict=True)
     if len(timed) < MEASURED and not is_since_1970(times[0], units[clock]):
         return 0
@@ -309,17 +326,18 @@ def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
 def _load(
     timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2, slack: int = 0
 ) -> float | None:
-    """How many operations are open on average with these units; None if clients cannot have worked like this.
+    """Return the average number of pending operations under these units, or None if the units are implausible.
 
-    Each operation may have been shorter by `slack` nanoseconds.
+    They are implausible if `overlap` exceeds `tolerance`, or if every duration is over 20 times the span of the
+    timestamps. Each duration is first reduced by `slack` nanoseconds.
     """
     try:
-        durations = [max(span(took, UNITS[units["duration"]]) - slack, 0) for _, _, took in timed]
-        moments = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
+        durations = [max(span(duration, UNITS[units["duration"]]) - slack, 0) for _, _, duration in timed]
+        timestamps = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
     except HistoryError:
         return None
-    calls = [time - took * (clock == "return") for time, took in zip(moments, durations, strict=True)]
-    ends = [call + took // 2 for call, took in zip(calls, durations, strict=True)]  # half, because of rounding
-    whole = max(max(moments) - min(moments), 1)
-    is_possible = overlap((each[0] for each in timed), calls, ends) <= tolerance and min(durations) <= 20 * whole
-    return sum(durations) / whole if is_possible else None
+    calls = [time - duration * (clock == "return") for time, duration in zip(timestamps, durations, strict=True)]
+    ends = [call + duration // 2 for call, duration in zip(calls, durations, strict=True)]  # half, because of rounding
+    total_time = max(max(timestamps) - min(timestamps), 1)
+    is_possible = overlap((each[0] for each in timed), calls, ends) <= tolerance and min(durations) <= 20 * total_time
+    return sum(durations) / total_time if is_possible else None

@@ -20,7 +20,7 @@ _WRITE_TIMES: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
 def infer_layout(draft: MappingBuilder, table: Table) -> None:
-    """Decide all that `mapping.layout` needs. Raises `HistoryError` with advice if the records are no history."""
+    """Infer the fields that `mapping.layout` needs. Raises `HistoryError` if the records are not a history."""
     if table.source.torn and not table.lines:
         raise table.source.torn
     take_options(draft, table)
@@ -40,7 +40,7 @@ def infer_layout(draft: MappingBuilder, table: Table) -> None:
             require_readable_times(draft, table)
             return
     if draft.is_given("call") and not draft.having("call", "return", "duration", "type"):
-        return  # `--fields call=` says that the lines are the order
+        return  # `--fields call=` selects line order.
     for field in named("call", search.columns)[:1]:
         _blame_times(table, field, rows)
     error = search.missing("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
@@ -48,16 +48,16 @@ def infer_layout(draft: MappingBuilder, table: Table) -> None:
 
 
 def require_readable_times(draft: MappingBuilder, table: Table) -> None:
-    """Raises `HistoryError` if times are lacking, and a field such as `started_at` has some that cannot be read.
+    """Raise `HistoryError` if time fields are missing, and a field such as `started_at` has unparsable timestamps.
 
-    Events have the order of their lines, and a single clock orders nothing. These only get a warning.
+    Only warn for events, which can use line order, and for a single time field, which cannot define intervals.
     """
     _refuse_days(draft, table)
-    found = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
+    time_fields = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
     names = [
         each for each in draft.free(table.raw) if candidate_meanings(each) and candidate_meanings(each).keys() <= _TIMES
     ]
-    if found:
+    if time_fields:
         return
     for field in names:
         cells = enumerate(table.column(field)[:SAMPLE])
@@ -70,7 +70,7 @@ def require_readable_times(draft: MappingBuilder, table: Table) -> None:
 
 
 def _refuse_days(draft: MappingBuilder, table: Table) -> None:
-    """A spreadsheet saves a date as days, such as 46085.41667. As seconds, all operations would seem to overlap."""
+    """Reject spreadsheet dates in days, such as 46085.41667. Read as seconds, all operations would seem to overlap."""
     clocks, durations = draft.having("call", "return"), table.first(draft.having("duration"))[:SAMPLE]
     if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normalize_name(clocks[0])[1]:
         return
@@ -84,7 +84,7 @@ def _refuse_days(draft: MappingBuilder, table: Table) -> None:
 
 
 def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
-    """Raises `HistoryError` for the first cell that keeps a field such as `start` from holding the times."""
+    """Raise `HistoryError` for the first invalid or empty cell in a time field such as `start`."""
     if len(candidate_meanings(field)) > 1:
         return
     cells = dict(zip(rows, values_at(table.column(field), rows), strict=True))
@@ -98,7 +98,7 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
 
 
 def take_options(draft: MappingBuilder, table: Table) -> None:
-    """Give the meanings that the user has named. Raises `HistoryError` for a field that no record has."""
+    """Apply the user's `--fields` options. Raises `HistoryError` for a field that no record has."""
     for (flag, name), text in draft.options.items():
         if flag not in ("fields", "none"):
             continue
@@ -108,14 +108,14 @@ def take_options(draft: MappingBuilder, table: Table) -> None:
         draft.fields.setdefault(meaning, ())
         field_names = [text] if text in table else filter(None, text.split("+"))
         for field in field_names:
-            alike = (
+            matches = (
                 [field]
                 if field in table
                 else [f for f in table.raw if normalize_name(f) == (normalize_name(field)[0], "")]
             )
-            if not alike:
+            if not matches:
                 why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
                 raise HistoryError(why, table.source.path)
             if field not in table and normalize_name(field)[1]:  # `duration=latency_ms` adds a unit to `latency`
                 draft.units[meaning] = normalize_name(field)[1]
-            draft.fields[meaning] += (alike[0],)
+            draft.fields[meaning] += (matches[0],)

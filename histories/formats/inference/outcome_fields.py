@@ -1,4 +1,4 @@
-"""Infers which of the fields with known names say how operations ended."""
+"""Infers which fields with recognized names hold the outcomes of operations."""
 
 from typing import Final
 
@@ -17,7 +17,7 @@ _HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 
 
 def infer_outcome_fields(sample: Sample) -> None:
-    """`status=ok`: give the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
+    """`status=ok`: assign the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
     draft = sample.draft
     sample.give("swapped", [each for each in sample.free("outcome") if _omits_refusals(sample, each)][:1])
     for meaning in ("found", "swapped", "unknown"):
@@ -34,12 +34,12 @@ def infer_outcome_fields(sample: Sample) -> None:
 
 
 def refusals_in_a_flag(sample: Sample) -> None:
-    """`cas ok=false` without an error may have found another value, which is an answer that can be wrong."""
+    """`cas ok=false` without an error may mean that the comparison failed, which is a result that can be checked."""
     draft, flag = sample.draft, sample.having("outcome")
     if draft.having("swapped") or draft.is_given("swapped") or draft.is_given("outcome"):
         return
     rows = zip(sample.kinds, flag.answered, sample.having("error", "unknown", "output").answered, strict=True)
-    refused = {kind for kind, said, more in rows if said is False and more is None}
+    refused = {kind for kind, flag_value, detail in rows if flag_value is False and detail is None}
     if refused & TESTING and not refused & {"write", "put"}:
         subject = f"what false in `{flag.name}` means"
         choices = {
@@ -56,9 +56,9 @@ def _omits_refusals(sample: Sample, field: Field) -> bool:
 
 
 def _give_flag(sample: Sample, meaning: str) -> None:
-    given = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
-    given = [field for field in given if not _omits_refusals(sample, sample.field(field))]
-    sample.draft.give("outcome", *(field for field in given if "output" not in candidate_meanings(field)))
+    outcome_fields = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
+    outcome_fields = [field for field in outcome_fields if not _omits_refusals(sample, sample.field(field))]
+    sample.draft.give("outcome", *(field for field in outcome_fields if "output" not in candidate_meanings(field)))
     flags = [each for each in sample.free(meaning) if each.answers() and each.answers() <= {False, True}]
     flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]
     if meaning != "swapped" or "cas" in sample.present:
@@ -81,7 +81,7 @@ class _Candidate:
         self.known = {*map(known_meaning, self.said)}
         self.others = [each for each in sample.free() if each is not field]
         self.rivals = [each for each in self.others if each.suggests("output", "value")]
-        """The other fields that may hold the answers."""
+        """The other fields that may hold the responses."""
         self.is_everywhere = None not in field.answered and len(self.read) < len(sample.kinds)
 
 
@@ -100,22 +100,22 @@ def _vague_name(candidate: _Candidate) -> bool | None:
 
 
 STATUS_RULES: Final = (_lists, _vague_name)
-"""A field such as `status` holds outcomes, unless the first rule that applies says no."""
+"""A field such as `status` holds outcomes, unless the first rule that applies returns False."""
 
 
 def _written_values(candidate: _Candidate) -> bool | None:
-    """`read result=done` after `write done` is an answer."""
+    """`read result=done` after `write done` is a value."""
     inputs = (each.inputs(MUTATING_OPS) for each in candidate.others if each.suggests("input", "value", "new"))
     return False if any(candidate.said & each - {True} for each in inputs) else None
 
 
 def _number_one(candidate: _Candidate) -> bool | None:
-    """`read result=1` beside `write result=true` is an answer, although a set takes 1 for true."""
+    """`read result=1` with `write result=true` is a value, although Python's sets treat 1 and True as equal."""
     return False if any(type(each) is int and each == 1 for each in candidate.read) else None
 
 
 def _unknown_words(candidate: _Candidate) -> bool | None:
-    """`read result=vacant` is an answer, unless reads have few words there, and their answers in another field."""
+    """`read result=vacant` is a value, unless reads have few strings there and their values are in another field."""
     if None not in candidate.known:
         return None
     are_few = types(candidate.said) == {str} and 0 < len(candidate.read) <= 3
@@ -123,7 +123,7 @@ def _unknown_words(candidate: _Candidate) -> bool | None:
 
 
 def _known_words(candidate: _Candidate) -> bool | None:
-    """`read result=ok`. If only changes have such words, the field may still have the answers of reads."""
+    """`read result=ok`. If only updates have such statuses, the field may still hold the values of reads."""
     if types(candidate.said) != {str} or any(each.isdecimal() for each in candidate.said):
         return None
     has_rival = any(each.suggests("output") or bool in types(each.answers(REFUSABLE)) for each in candidate.rivals)
@@ -136,7 +136,7 @@ def _http_codes(candidate: _Candidate) -> bool | None:
 
 
 def _success_of_reads_and_changes(candidate: _Candidate) -> bool | None:
-    """`read result=true value=5`, where changes have the field too."""
+    """`read result=true value=5`, where updates have the field too."""
     is_shared = candidate.read and candidate.field.answers(MUTATING_OPS)
     if candidate.sample.draft.is_set:  # there, `contains result=true value=5` has its element in `value`
         return None
@@ -151,4 +151,4 @@ RESULT_RULES: Final = (
     _http_codes,
     _success_of_reads_and_changes,
 )
-"""A field such as `result` holds answers, unless the first rule that applies says that it holds outcomes."""
+"""A field such as `result` holds responses, unless the first rule that applies returns True."""

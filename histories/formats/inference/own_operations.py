@@ -1,4 +1,4 @@
-"""The rules for the operations of a user's model. None looks at the name of an operation, or changes a value."""
+"""Rules for the operations of a custom model. They never depend on an operation's name, or change a value."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -20,7 +20,7 @@ from .sample import Field, Sample
 from .unknown_fields import account_for_the_rest
 
 _ARGUMENTS: Final = words("ttl size len length revision etag")
-"""Names that say nothing to a bundled model, but may to another."""
+"""Fields that bundled models ignore, but a custom model may need."""
 _FURTHER: Final = UnsupportedChoice(
     "an argument or a response",
     "record all arguments in one field and the whole response in another, as lists or objects",
@@ -35,19 +35,21 @@ def infer_own_fields(sample: Sample) -> None:
 
 
 def infer_own_answers(draft: MappingBuilder, history: History) -> None:
-    """Answers stay as they are, unless the user gives them a meaning. One such as `timeout` is a question."""
+    """Leave responses unchanged unless the user maps them, and ask about responses such as `timeout`."""
     draft.name(history.columns.functions)
-    answers = Answers(history, draft.reading())
+    responses = Answers(history, draft.reading())
     lost: list[tuple[str, str]] = []
     for f in draft.names:
-        found = answers.distinct(answers.of(f, answers.columns.output))
+        outputs = responses.distinct(responses.of(f, responses.columns.output))
         if all(flag != "answers" for flag, _ in draft.options):
-            found = {*filter(is_lost, found - answers.written)}
-        for said, value in sorted({ALL: None, **{option_token(v): v for v in found if type(v) is not tuple}}.items()):
-            if given := draft.given_meaning(f, said):
-                draft.answers.setdefault(f, {})[said] = given
-            elif type(value) is str and value not in answers.written and not value.isdecimal() and is_lost(value):
-                lost.append(("answers", f"{option_token(f)}:{said}"))
+            outputs = {*filter(is_lost, outputs - responses.written)}
+        for token, value in sorted(
+            {ALL: None, **{option_token(v): v for v in outputs if type(v) is not tuple}}.items()
+        ):
+            if user_meaning := draft.given_meaning(f, token):
+                draft.answers.setdefault(f, {})[token] = user_meaning
+            elif type(value) is str and value not in responses.written and not value.isdecimal() and is_lost(value):
+                lost.append(("answers", f"{option_token(f)}:{token}"))
     if lost:
         subject = f"what `{lost[0][1]}` means"
         choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
@@ -57,7 +59,7 @@ def infer_own_answers(draft: MappingBuilder, history: History) -> None:
 def _users(sample: Sample, field: Field) -> set[str]:
     """The names of the operations that have a value in the field."""
     rows = zip(sample.functions, field.asked, field.answered, strict=True)
-    return {f for f, asked, answered in rows if (asked, answered) != (None, None)}
+    return {f for f, in_invocation, in_completion in rows if (in_invocation, in_completion) != (None, None)}
 
 
 def _named_parts(sample: Sample) -> None:
@@ -93,30 +95,30 @@ def _thing_as_key(sample: Sample) -> None:
 
 
 def _flag_as_answer(sample: Sample) -> None:
-    """`contains in=3 found=true` has its answer in the flag."""
+    """`contains in=3 found=true` has its response in the flag."""
     draft, flag = sample.draft, sample.having("found")
     users = _users(sample, flag)
     if not flag or draft.is_given("found") or users & _users(sample, sample.having("output")):
         return
-    as_answer = {"found": "", "output": "+".join((*draft.having("output"), flag.name))}
-    may_have_answers = users & _users(sample, sample.having("value"))
-    draft.choose(f"what `{flag.name}` is", [as_answer, {"found": flag.name}] if may_have_answers else [as_answer])
+    as_output = {"found": "", "output": "+".join((*draft.having("output"), flag.name))}
+    may_have_outputs = users & _users(sample, sample.having("value"))
+    draft.choose(f"what `{flag.name}` is", [as_output, {"found": flag.name}] if may_have_outputs else [as_output])
 
 
 def _outcome_as_answer(sample: Sample) -> None:
-    """`push success=false` or `push status=full` may be the answer, if `push` has no other."""
+    """`push success=false` or `push status=full` may be the response, if `push` has no other."""
     draft, outcome = sample.draft, sample.having("outcome")
-    lack_answers = _users(sample, outcome) - _users(sample, sample.having("output"))
-    if not lack_answers or draft.is_given("outcome") or draft.is_given("output"):
+    without_output = _users(sample, outcome) - _users(sample, sample.having("output"))
+    if not without_output or draft.is_given("outcome") or draft.is_given("output"):
         return
-    as_answer = {"output": "+".join((*draft.having("output"), outcome.name)), "outcome": ""}
-    may_tell = bool in types(outcome.answers()) or {*map(known_meaning, outcome.answers())} - {"ok", "info"}
-    if may_tell or not draft.having("output"):
-        draft.choose(f"what `{outcome.name}` is", [{"outcome": outcome.name}, as_answer])
+    as_output = {"output": "+".join((*draft.having("output"), outcome.name)), "outcome": ""}
+    is_informative = bool in types(outcome.answers()) or {*map(known_meaning, outcome.answers())} - {"ok", "info"}
+    if is_informative or not draft.having("output"):
+        draft.choose(f"what `{outcome.name}` is", [{"outcome": outcome.name}, as_output])
 
 
 def _other_fields(sample: Sample) -> None:
-    """`withdraw qty=5` may be an input or an answer. So may `lease in=a ttl=30`, which has no room for one more."""
+    """`withdraw qty=5` may be an input or an output. So may `ttl` in `lease in=a ttl=30`, if a role is free."""
     draft = sample.draft
     for field in sample.free():
         users = _users(sample, field)
@@ -142,7 +144,7 @@ def _other_fields(sample: Sample) -> None:
 
 
 def _open_meanings(sample: Sample, users: set[str]) -> Sequence[str]:
-    """The meanings for which these operations have no field yet. A `value` stands for one of the two."""
+    """Return the meanings for which these operations have no field yet. A `value` covers the input or the output."""
     lacking = [each for each in ("output", "input") if users.isdisjoint(_users(sample, sample.having(each)))]
     if users & _users(sample, sample.having("value")):
         lacking = lacking if len(lacking) == 2 and not sample.draft.invocations else []

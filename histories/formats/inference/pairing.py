@@ -1,4 +1,4 @@
-"""Infers the field by which invocations and completions make pairs: the client, or the id of the operation."""
+"""Infers the field that pairs invocations with completions: the client, or an operation id."""
 
 from collections.abc import Sequence
 from functools import cache
@@ -11,7 +11,10 @@ from .rules import first
 
 
 class Pairing:
-    """The events in these rows. `opens` marks the invocations; if that `is_sure`, few completions are enough."""
+    """Tests fields for pairing the events in `rows`. `opens` marks the invocations.
+
+    Unless the event types are certain (`is_sure`), more than 40% of the events must be completions.
+    """
 
     def __init__(
         self, search: Intervals, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], *, is_sure: bool
@@ -23,12 +26,12 @@ class Pairing:
         self.ids = self._ids()
 
     def choose(self) -> bool:
-        """Give the meanings `client` and `id`, and tell whether the records are events. Raises `HistoryError`."""
-        draft, given = self.draft, "+".join(self.draft.having("client"))
+        """Assign the meanings `client` and `id`, and return whether the records are events. Raises `HistoryError`."""
+        draft, client_field = self.draft, "+".join(self.draft.having("client"))
         clients = [] if draft.is_given("client") else first(CLIENT_RULES, self) or []
-        if not self.ids and self.is_sure and not clients and not given:
+        if not self.ids and self.is_sure and not clients and not client_field:
             raise self.search.missing("the client", "client=NAME")
-        if not self.ids and not self.is_sure and not (self.pairs(given) if given else clients):
+        if not self.ids and not self.is_sure and not (self.pairs(client_field) if client_field else clients):
             return False
         draft.choose("which field is the client", [{"client": each} for each in clients])
         if not draft.having("client") or not self.pairs("+".join(draft.having("client"))):
@@ -38,10 +41,10 @@ class Pairing:
     def pairs(self, field: str) -> bool:
         """Whether each completion follows an invocation of the same operation, with the same value in the field."""
         waiting: dict[Any, str] = {}
-        for who, is_open, name in zip(self.values(field), self.opens, self.f, strict=True):
-            if is_open and who is not None:
-                waiting[who] = name
-            elif who not in waiting or name not in (None, waiting.pop(who)):
+        for owner, is_invocation, name in zip(self.values(field), self.opens, self.f, strict=True):
+            if is_invocation and owner is not None:
+                waiting[owner] = name
+            elif owner not in waiting or name not in (None, waiting.pop(owner)):
                 return False
         return field != self.type and (self.is_sure or 5 * self.opens.count(False) > 2 * len(self.opens))
 
@@ -54,17 +57,17 @@ class Pairing:
         return self.count(field) <= 1 and stem(field) not in OFFICIAL
 
     def _named_clients(self) -> list[str]:
-        """The fields that are named like clients. One that several machines share comes with the machine first."""
-        found = sorted(self.search.candidates("client", bool), key=self.is_constant)
-        if found and not self.draft.is_given("client"):
+        """Return the fields named like clients. If machines share client ids, `machine+client` comes first."""
+        fields = sorted(self.search.candidates("client", bool), key=self.is_constant)
+        if fields and not self.draft.is_given("client"):
             for machine in self.free:
-                is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(found[0]))
-                if is_machine and self.count(both := f"{machine}+{found[0]}") > self.count(found[0]):
-                    found.insert(0, both)
-        return found
+                is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(fields[0]))
+                if is_machine and self.count(both := f"{machine}+{fields[0]}") > self.count(fields[0]):
+                    fields.insert(0, both)
+        return fields
 
     def _ids(self) -> list[str]:
-        """The fields that pair the events, with a value of its own for each operation."""
+        """Return the fields that pair the events and have a unique value per operation."""
         fields = [field for field in self.free if candidate_meanings(field).keys() <= {"id", "index"}]
         fields = [field for field in fields if self.pairs(field) and self.count(field) == sum(self.opens)]
         return self.search.candidates("id", fields.__contains__) or fields

@@ -1,4 +1,4 @@
-"""Infers the fields of an operation with several inputs: a compare-and-set or a transfer."""
+"""Infers the fields of a compare-and-set or a transfer, whose input has several *parts*."""
 
 from itertools import permutations
 from typing import Final, TypeAlias
@@ -43,7 +43,7 @@ def _infer_parts(sample: Sample, *, is_last: bool) -> None:
 
 
 def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
-    """Whether a field has all inputs as a list. The last try takes that field for the input, whatever its name."""
+    """Return whether a field has all parts as a list. The last attempt maps it as the input, regardless of its name."""
 
     def has_lists(field: str) -> bool:
         cells = values_at(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
@@ -52,21 +52,21 @@ def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
     inputs = sample.draft.having("input", "value")
     field = next(filter(has_lists, (*inputs, *sample.draft.free(sample.leaves))), None)
     if field is not None and field not in inputs and is_last:
-        has_answers_too = not sample.read() and sample.field(field).answers(READ_OPS)
-        sample.draft.give("value" if has_answers_too else "input", field)
+        has_outputs_too = not sample.read() and sample.field(field).answers(READ_OPS)
+        sample.draft.give("value" if has_outputs_too else "input", field)
     return field is not None
 
 
 class _Candidates:
-    """The fields that may be parts. `said` has their values for this operation, and `own` those that fit best."""
+    """The fields that may be parts. `said` maps each to its values for this kind, and `own` lists the best fits."""
 
     def __init__(self, sample: Sample, kind: str) -> None:
         self.sample, self.kind = sample, kind
         self.inputs = sample.draft.having("input", "value")
         inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]
         names = (*sample.draft.free(sample.leaves), *inner, *self.inputs)
-        said = {name: sample.field(name).inputs({kind}) for name in names}
-        self.said = {name: values for name, values in said.items() if tuple not in types(values)}
+        values_by_field = {name: sample.field(name).inputs({kind}) for name in names}
+        self.said = {name: values for name, values in values_by_field.items() if tuple not in types(values)}
         self.own = [*filter(self._is_own, self.said)]
 
     def _is_own(self, name: str) -> bool:
@@ -81,7 +81,7 @@ class _Candidates:
         return [meaning for meaning in PARTS[self.kind] if not self.sample.draft.having(meaning)]
 
     def assignments(self) -> Choices:
-        """All ways to give the lacking parts to the fields that are left, in the order of the file."""
+        """Return all assignments of the missing parts to the first four remaining fields, in file order."""
         lacking, taken = self.lacking(), self.sample.draft.having(*PARTS[self.kind])
         rest = [name for name in self.own if name not in taken][:4]
         return [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
@@ -104,7 +104,7 @@ def _empty_field(candidates: _Candidates, meaning: str) -> list[str]:
 
 
 NAME_RULES: Final = (_own_field, _shared_field, _empty_field)
-"""The fields among which the name of a part is looked for. The first rule that has such a name decides."""
+"""Each rule lists fields to search for a part's name. The first list with a match decides."""
 
 
 def _amount_is_a_number(candidates: _Candidates, choices: Choices) -> Choices:
@@ -113,12 +113,14 @@ def _amount_is_a_number(candidates: _Candidates, choices: Choices) -> Choices:
 
 
 def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Choices:
-    """After `write 1`, a cas with 2 and 1 expects 1 and brings 2."""
+    """After `write 1`, a cas with 2 and 1 expects 1 and writes 2."""
     if candidates.kind != "cas" or len(candidates.lacking()) != 2:
         return choices
-    written, said = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS), candidates.said
-    return [each for each in choices if said[each["expected"]] & written and not said[each["new"]] & written] or choices
+    written, values = candidates.sample.field(*candidates.inputs).inputs(WRITE_OPS), candidates.said
+    return [
+        each for each in choices if values[each["expected"]] & written and not values[each["new"]] & written
+    ] or choices
 
 
 ORDER_RULES: Final = (_amount_is_a_number, _cas_expects_written_values)
-"""Each rule drops ways to assign fields whose names say nothing. The ways that are left become a question."""
+"""Each rule filters the assignments of fields with unrecognized names. The remaining ones form an ambiguity."""

@@ -1,8 +1,8 @@
-"""A quick look at a file in a known format, for the guesses that decide whether it needs the inference.
+"""A cheap view of a file in a known format, for deciding whether it needs inference.
 
-The inference needs all records as Python objects, which is slow for a long file. So a guess searches the bytes for
-signs that a rule would apply. It stands beside that rule, and `guesses.py` lists them all. A guess that holds too
-often costs only time.
+Inference needs all records as Python objects, which is slow for a long file. A `guess_*` function instead searches the
+bytes for signs that a rule would apply. Each is defined next to its rule and listed in `guesses.py`. A false positive
+only costs time.
 """
 
 import re
@@ -18,15 +18,15 @@ from ..field_names import IGNORABLE_FIELDS, stem
 from ..vocabulary import MUTATING_OPS, READ_OPS, operation
 
 _FILLED: Final = rb"""(?!(?i:null|nil|false|0\b(?!\.)|-1|"(?:none|null|nil|n/?a|-|)"))("[^"]*"|[^,}\s]*)"""
-"""The value of a field, unless it stands for nothing."""
+"""Matches a field's value, unless it is null or a placeholder."""
 
 FIRST: Final = 1000
-"""How many values of a field are looked at."""
+"""The number of values to inspect per field."""
 
 
 @dataclass(frozen=True)
 class FilePreview:
-    """A file, its operations by the constant reading, and what that reading does not explain."""
+    """A file, its operations under the format's fixed mapping, and the data that this mapping does not explain."""
 
     data: bytes
     format: str
@@ -38,12 +38,12 @@ class FilePreview:
 
     @cached_property
     def kinds(self) -> set[str]:
-        """The names that models have for the operations."""
+        """The operation kinds in the file."""
         return {*map(operation, self.columns.functions)}
 
     @property
     def has_single_changes(self) -> bool:
-        """Whether there are changes, and no transactions."""
+        """Whether the file has updates, and no transactions."""
         return not MUTATING_OPS.isdisjoint(self.kinds) and "txn" not in self.kinds
 
     @property
@@ -72,8 +72,8 @@ class FilePreview:
     def asked(self, field: str) -> Iterator[tuple[bytes, bytes]]:
         """Each value of the field in an invocation, with its line."""
         name = (rb":%s[\s,]++" if self.format == "jepsen" else rb'"%s"\s*:\s*+') % _escaped(field)
-        found = ((each[1], self._line_at(each.start())) for each in re.finditer(name + _FILLED, self.data))
-        return ((value, line) for value, line in found if self.format == "paired" or b"invoke" in line)
+        matches = ((each[1], self._line_at(each.start())) for each in re.finditer(name + _FILLED, self.data))
+        return ((value, line) for value, line in matches if self.format == "paired" or b"invoke" in line)
 
     def first_asked(self, field: str) -> list[bytes]:
         """The first values of the field in invocations."""
@@ -85,9 +85,9 @@ class FilePreview:
     def _first(self) -> dict[str, list[bytes]]:
         return {}
 
-    def _line_at(self, place: int) -> bytes:
-        """The line around this place, or the part of it that is near."""
-        before, after = self.data[max(place - 500, 0) : place], self.data[place : place + 500]
+    def _line_at(self, offset: int) -> bytes:
+        """Return the line around the offset, limited to 500 bytes on each side."""
+        before, after = self.data[max(offset - 500, 0) : offset], self.data[offset : offset + 500]
         return before.rpartition(b"\n")[2] + after.partition(b"\n")[0]
 
 

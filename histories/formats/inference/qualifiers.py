@@ -24,14 +24,14 @@ _LOCKING: Final = words("acquire release")
 
 
 def doubt_about(sample: Sample, field: Field) -> UnsupportedChoice | None:
-    """The reason why the field cannot be passed over without a question, if there is one."""
+    """Return the unsupported meaning that the field may have, or None if it can safely be ignored."""
     if "txn" in sample.present or any(map(sample.draft.is_given, field.meanings & {"outcome", "input", "value"})):
         return None
     return CONDITION if _only_writes_have(sample, field) else TRANSACTION if _groups(sample, field) else None
 
 
 def is_known(field: Field) -> bool:
-    """Whether the name says what the field is. It counts only where the values fit several meanings."""
+    """Return whether the field's name identifies it as metadata. This breaks ties when its values are inconclusive."""
     is_named = (
         field.stem in IGNORABLE_FIELDS | MACHINES
         or head(field.name) in IGNORABLE_FIELDS
@@ -41,7 +41,7 @@ def is_known(field: Field) -> bool:
 
 
 def _only_writes_have(sample: Sample, field: Field) -> bool:
-    """Whether some change has a value in the field, and the other operations have none or a placeholder."""
+    """Return whether some update has a value in the field, while other operations have none or a placeholder."""
     changes = sample.present & MUTATING_OPS - _LOCKING
     own = field.inputs(changes) | (set() if sample.draft.invocations else field.answers(changes))
     others = field.inputs(sample.present - changes)
@@ -60,7 +60,7 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
 
 
 def _names_requests(field: Field, changes: set[str]) -> bool:
-    """Whether it is an id such as `request_id`. One that repeats may mark a retry, which a store does only once."""
+    """Return whether the field is a unique id such as `request_id`. A repeated id may mark a deduplicated retry."""
     is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
     ids = [each for each in field.of(changes) if each is not None]
     return is_named and field.stem != "id" and len({*ids}) == len(ids)
@@ -126,7 +126,7 @@ def _values_of_one_client_each(runs: _Runs) -> bool:
 
 
 def _numbers_that_each_client_counts(runs: _Runs) -> bool:
-    """`round=1` twice, then `round=2` twice, for each client at its own pace. It is no phase of the whole test."""
+    """`round=1` twice, then `round=2` twice, for each client at its own pace, unlike a phase of the whole test."""
     sample, field = runs.sample, runs.field
     if not runs.are_short or not runs.are_shared or is_known(field):
         return False

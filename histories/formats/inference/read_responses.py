@@ -1,4 +1,4 @@
-"""The rules for an answer of a read that nobody wrote: is it a value, a word for nothing, or an error?"""
+"""Rules for a read that returns something that was never written: a value, a "not found" token, or an error."""
 
 import re
 from collections.abc import Sequence
@@ -16,19 +16,19 @@ from .rules import Meanings, first
 
 
 def meanings_for_read(survey: ResponseIndex, f: str, value: Any) -> Sequence[str]:
-    """The meanings that this answer of a read may have, the likeliest first."""
-    answer = _ReadAnswer(survey, f, value)
-    if answer.kind not in READ_OPS | MUTATING_OPS or answer.kind == "generate":
-        return first(OPAQUE_RULES, answer) or ["value"]
+    """Return the possible meanings of a read's response, most likely first."""
+    response = _ReadAnswer(survey, f, value)
+    if response.kind not in READ_OPS | MUTATING_OPS or response.kind == "generate":
+        return first(OPAQUE_RULES, response) or ["value"]
     if type(value) is str:
-        return first(TEXT_RULES, answer) or ["value", answer.nothing, "info"]
-    return first(NON_TEXT_RULES, answer) or ["value"]
+        return first(TEXT_RULES, response) or ["value", response.nothing, "info"]
+    return first(NON_TEXT_RULES, response) or ["value"]
 
 
 class _ReadAnswer(Answer):
     @property
     def takes(self) -> bool:
-        """Whether the read removes what it answers."""
+        """Whether the read removes the element that it returns."""
         return self.kind in ("dequeue", "pop", "take")
 
     @property
@@ -37,12 +37,12 @@ class _ReadAnswer(Answer):
 
     @property
     def is_decoded(self) -> bool:
-        """Whether the answers of the operation are spelled unlike the written values."""
+        """Whether the operation's responses may be encoded differently from the written values."""
         return ALL in self.survey.draft.answers.get(self.f, ())
 
     @cached_property
     def empty(self) -> str:
-        """What an object holds before its first change: `[]` for a set, 0 for a counter, else null."""
+        """An object's value before its first update: `[]` for a set, 0 for a counter, and otherwise null."""
         survey = self.survey
         if "add" in survey.kinds and survey.has_lists:
             return "[]"
@@ -51,7 +51,7 @@ class _ReadAnswer(Answer):
 
     @property
     def nothing(self) -> str:
-        """The meaning of a word for nothing. A bank always has balances, so there it is no answer."""
+        """The meaning of a "not found" token. A bank always has balances, so there the outcome is unknown."""
         return "info" if "transfer" in self.survey.kinds else self.empty
 
     @cached_property
@@ -61,54 +61,54 @@ class _ReadAnswer(Answer):
 
     @property
     def is_habit(self) -> bool:
-        """Whether this is the only answer that nobody wrote, and it recurs. A fault of the system would be rare."""
+        """Whether this is the only unwritten response, and it recurs. A bug in the system would be rare."""
         survey = self.survey
-        strange = {each for each in self.said - survey.written if type(each) is not tuple}
-        answers = map(survey.values.__getitem__, survey.of(self.f, survey.columns.output))
-        return strange == {self.value} and countOf(answers, self.value) > 1
+        unwritten = {each for each in self.said - survey.written if type(each) is not tuple}
+        responses = map(survey.values.__getitem__, survey.of(self.f, survey.columns.output))
+        return unwritten == {self.value} and countOf(responses, self.value) > 1
 
 
 def _shape(value: Any) -> tuple[bool, ...]:
     return tuple(re.search(each, str(value)) is not None for each in (r"\d", "[a-z]", "[A-Z]", r"[\W_]"))
 
 
-def _error_in_place_of_any_value(answer: _ReadAnswer) -> Meanings:
-    """`generate → timeout`. An id, or the answer of an unknown operation, may be any text but a plain error."""
-    return ["info"] if answer.known == "info" and re.match("(?i)err|time", answer.value) else None
+def _error_in_place_of_any_value(response: _ReadAnswer) -> Meanings:
+    """`generate → timeout`. An id, or the response to an unknown operation, may be any text except an obvious error."""
+    return ["info"] if response.known == "info" and re.match("(?i)err|time", response.value) else None
 
 
 OPAQUE_RULES: Final = (_error_in_place_of_any_value,)
 
 
-def _null_is_empty(answer: _ReadAnswer) -> Meanings:
+def _null_is_empty(response: _ReadAnswer) -> Meanings:
     """`read → null` is 0 for a counter, and `[]` for a set."""
-    if answer.value is not None:
+    if response.value is not None:
         return None
-    return ["value" if answer.empty == "null" else answer.empty]
+    return ["value" if response.empty == "null" else response.empty]
 
 
-def _query_without_rows(answer: _ReadAnswer) -> Meanings:
-    """`read → []` found nothing, where other reads answer one row, as in `[[5]]`."""
-    is_so = answer.value == () and answer.is_decoded and tuple not in types(answer.said - {()})
-    return [answer.nothing] if is_so else None
+def _query_without_rows(response: _ReadAnswer) -> Meanings:
+    """`read → []` found nothing, where other reads return one row, as in `[[5]]`."""
+    applies = response.value == () and response.is_decoded and tuple not in types(response.said - {()})
+    return [response.nothing] if applies else None
 
 
-def _empty_queue(answer: _ReadAnswer) -> Meanings:
-    """`dequeue → false` or `[]` found the queue empty. 0 and -1 may also be elements that nobody put there."""
-    if not answer.takes or answer.value == 1:
+def _empty_queue(response: _ReadAnswer) -> Meanings:
+    """`dequeue → false` or `[]` found the queue empty. 0 and -1 may also be elements that were never enqueued."""
+    if not response.takes or response.value == 1:
         return None
-    return ["null", "value"] if type(answer.value) is int else ["null"]
+    return ["null", "value"] if type(response.value) is int else ["null"]
 
 
-def _number_for_nothing(answer: _ReadAnswer) -> Meanings:
+def _number_for_nothing(response: _ReadAnswer) -> Meanings:
     """`read → -1`, false or 0 may stand for an empty register. Jepsen has nil for that, so its 0 is a value."""
-    survey, value = answer.survey, answer.value
-    if answer.kind not in ("read", "get") or survey.counts or not survey.kinds & MUTATING_OPS:
+    survey, value = response.survey, response.value
+    if response.kind not in ("read", "get") or survey.counts or not survey.kinds & MUTATING_OPS:
         return None
-    if value is False or value == -1 or (value == 0 and answer.is_placeholder):
-        if not answer.is_habit:
+    if value is False or value == -1 or (value == 0 and response.is_placeholder):
+        if not response.is_habit:
             return ["value", "null"]
-        return ["null"] if answer.is_placeholder else ["null", "value"]
+        return ["null"] if response.is_placeholder else ["null", "value"]
     is_unknown_recorder = survey.draft.format == "records" and not survey.draft.is_jepsen
     return ["value", "null"] if value == 0 and is_unknown_recorder else None
 
@@ -116,63 +116,63 @@ def _number_for_nothing(answer: _ReadAnswer) -> Meanings:
 NON_TEXT_RULES: Final = (_null_is_empty, _query_without_rows, _empty_queue, _number_for_nothing)
 
 
-def _empty_text_is_a_value(answer: _ReadAnswer) -> Meanings:
+def _empty_text_is_a_value(response: _ReadAnswer) -> Meanings:
     """`get → ""` is a value in a store of texts, or where another field says whether the key was found."""
-    survey = answer.survey
+    survey = response.survey
     has_texts = survey.draft.having("found") or "append" in survey.kinds or survey.kinds <= {"get", "put", "delete"}
-    return ["value"] if answer.value == "" and has_texts else None
+    return ["value"] if response.value == "" and has_texts else None
 
 
-def _empty_text_beside_tags(answer: _ReadAnswer) -> Meanings:
+def _empty_text_beside_tags(response: _ReadAnswer) -> Meanings:
     """`get → "" etag=t2` may have found an empty object. The recorder may also have left the content out."""
-    is_so = answer.value == "" and answer.survey.draft.having("tag") and "head" not in stems(answer.f)
-    return ["null", "value"] if is_so else None
+    applies = response.value == "" and response.survey.draft.having("tag") and "head" not in stems(response.f)
+    return ["null", "value"] if applies else None
 
 
-def _word_for_nothing(answer: _ReadAnswer) -> Meanings:
+def _word_for_nothing(response: _ReadAnswer) -> Meanings:
     """`read → nil`, `not_found`, or `queue is empty`. Where such words are written, `missing` may be a value too."""
-    is_empty_queue = answer.takes and "empty" in answer.value.lower()
-    if answer.known not in ("null", "absent") and not answer.is_placeholder and not is_empty_queue:
+    is_empty_queue = response.takes and "empty" in response.value.lower()
+    if response.known not in ("null", "absent") and not response.is_placeholder and not is_empty_queue:
         return None
-    may_be_value = answer.looks_written and not is_blank(answer.value) and not answer.is_placeholder
-    return [answer.nothing, "value"] if may_be_value else [answer.nothing]
+    may_be_value = response.looks_written and not is_blank(response.value) and not response.is_placeholder
+    return [response.nothing, "value"] if may_be_value else [response.nothing]
 
 
-def _word_for_failure(answer: _ReadAnswer) -> Meanings:
-    """`read → timeout`. It may be a value if an outcome says that the read was answered, or if words are written."""
-    value = answer.value
-    if answer.known not in ("fail", "info") or len(value) <= 2:
+def _word_for_failure(response: _ReadAnswer) -> Meanings:
+    """`read → timeout`. It may be a value if the file records outcomes separately, or if similar words are written."""
+    value = response.value
+    if response.known not in ("fail", "info") or len(value) <= 2:
         return None
-    meaning = answer.known if answer.takes else "info"  # a refused dequeue has taken nothing
+    meaning = response.known if response.takes else "info"  # a refused dequeue has taken nothing
     is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
-    is_sure = is_error and not answer.looks_written and not answer.survey.has_outcomes
+    is_sure = is_error and not response.looks_written and not response.survey.has_outcomes
     is_plain = (
-        answer.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
+        response.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
     )
-    may_be_answer = not is_plain and "absent" in answers_in(value, answer.kind) and answer.nothing != meaning
-    return [meaning, *[answer.nothing] * may_be_answer, *["value"] * (not is_sure)]
+    may_mean_absent = not is_plain and "absent" in answers_in(value, response.kind) and response.nothing != meaning
+    return [meaning, *[response.nothing] * may_mean_absent, *["value"] * (not is_sure)]
 
 
-def _spelled_value(answer: _ReadAnswer) -> Meanings:
-    """`read → "b'5'"` is no word if it may spell a written value."""
-    return ["value"] if answer.is_decoded and answer.survey.decoded(answer.value) != answer.value else None
+def _spelled_value(response: _ReadAnswer) -> Meanings:
+    """`read → "b'5'"` is a value if it may be an encoding of a written one."""
+    return ["value"] if response.is_decoded and response.survey.decoded(response.value) != response.value else None
 
 
-def _like_written_values(answer: _ReadAnswer) -> Meanings:
+def _like_written_values(response: _ReadAnswer) -> Meanings:
     """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit it may be a word for nothing."""
-    survey = answer.survey
-    is_word = any(answer.value in survey.said[each] for each in survey.named(MUTATING_OPS))
-    if (is_word or not answer.looks_written) and not answer.value.lstrip("-").isdecimal():
+    survey = response.survey
+    is_word = any(response.value in survey.said[each] for each in survey.named(MUTATING_OPS))
+    if (is_word or not response.looks_written) and not response.value.lstrip("-").isdecimal():
         return None
-    return ["value"] if re.search(r"\d", answer.value) else ["value", answer.nothing]
+    return ["value"] if re.search(r"\d", response.value) else ["value", response.nothing]
 
 
-def _recurring_word(answer: _ReadAnswer) -> Meanings:
-    """`read → vacant`, again and again, while all other answers were written, most likely stands for nothing."""
-    if not answer.is_habit:
+def _recurring_word(response: _ReadAnswer) -> Meanings:
+    """`read → vacant` most likely means "not found" if it recurs and all other responses were written."""
+    if not response.is_habit:
         return None
-    may_be_error = not answer.survey.has_outcomes or is_negative(answer.value)
-    return [answer.nothing, "value", "info"] if may_be_error else [answer.nothing, "value"]
+    may_be_error = not response.survey.has_outcomes or is_negative(response.value)
+    return [response.nothing, "value", "info"] if may_be_error else [response.nothing, "value"]
 
 
 TEXT_RULES: Final = (

@@ -1,4 +1,4 @@
-"""The distinct answers of a history, as the rules for answers see them."""
+"""An index of a history's distinct responses, shared by the response rules."""
 
 from collections.abc import Collection, Sequence
 from typing import Any, Final
@@ -11,14 +11,20 @@ from .draft import MappingBuilder
 from .hints import types
 
 FEW: Final = 4
-"""With more distinct unknown texts than this, the answers of an operation are values and no words."""
+"""If an operation returns more distinct unknown strings than this, they are values, not status tokens."""
 
 TESTING: Final = CONDITIONAL | {"cas"}
-"""Operations that answer false if their condition does not hold."""
+"""Operations that return false if their condition does not hold."""
 
 
 class ResponseIndex(Answers):
-    """`said` has the distinct answers of each operation, and `placeholders` what stands where no value is needed."""
+    """The distinct responses of a history.
+
+    Attributes:
+        said: The distinct responses for each operation name.
+        read: The distinct responses of all reads.
+        placeholders: The values that the recorder uses to fill unused fields.
+    """
 
     def __init__(self, draft: MappingBuilder, history: History) -> None:
         super().__init__(history, draft.reading())
@@ -27,11 +33,11 @@ class ResponseIndex(Answers):
         self.read = set[Any]().union(*map(self.said.__getitem__, self.named(READ_OPS)))
         self.has_lists = tuple in types(self.read)
         self.has_outcomes = bool(draft.having("outcome", "type", "error"))
-        asked = set[Any]().union(*map(self.inputs, self.named(READ_OPS)))
-        self.placeholders = asked - {None} if len(asked) == 1 else set()
+        read_inputs = set[Any]().union(*map(self.inputs, self.named(READ_OPS)))
+        self.placeholders = read_inputs - {None} if len(read_inputs) == 1 else set()
         self.placeholders |= {0 for f in self.named(WRITE_OPS) if types(self.said[f]) == {int} and self.said[f] == {0}}
         self.kinds = {*self.names.values()}
-        """The names that models have for the operations of the history."""
+        """The operation kinds in the history."""
 
     @property
     def counts(self) -> bool:
@@ -43,21 +49,21 @@ class ResponseIndex(Answers):
         return [f for f, kind in self.names.items() if kind in kinds]
 
     def is_sum(self, f: str) -> bool:
-        """Whether the operation changes a counter, and so may answer its sum."""
+        """Return whether the operation updates a counter, and so may return its total."""
         return self.counts and self.names[f] in COUNTER_OPS | {"add"}
 
     def has_codes(self, f: str) -> bool:
-        """Whether an acquire may answer as in C: 0 if it got the lock, else the number of an error."""
-        said = self.said[f]
-        return self.names[f] == "acquire" and 0 in said and len(said) <= FEW and said.isdisjoint((1, -1))
+        """Return whether this is an acquire that may use C conventions: 0 for success, otherwise an error number."""
+        responses = self.said[f]
+        return self.names[f] == "acquire" and 0 in responses and len(responses) <= FEW and responses.isdisjoint((1, -1))
 
     def pairs(self, f: str) -> list[tuple[Any, Any]]:
-        """The distinct inputs of the operation with their answers, where there is an answer."""
-        found = dict.fromkeys(zip(self.of(f, self.columns.input), self.of(f, self.columns.output), strict=True))
-        return [(self.values[given], self.values[answer]) for given, answer in found if answer]
+        """Return the operation's distinct (input, response) pairs, omitting null responses."""
+        id_pairs = dict.fromkeys(zip(self.of(f, self.columns.input), self.of(f, self.columns.output), strict=True))
+        return [(self.values[input_id], self.values[output_id]) for input_id, output_id in id_pairs if output_id]
 
     def rename(self, f: str, *kinds: str) -> None:
-        """Take the operation for the first kind, and ask about the others."""
+        """Assign the first kind to the operation and ask about the others, unless the user has chosen one."""
         self.draft.doubted += (f,) * (len(kinds) > 1 or ("f", f) in self.draft.options)
         if ("f", f) not in self.draft.options:
             self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
@@ -72,16 +78,16 @@ class ResponseIndex(Answers):
         anywhere: bool = True,
         doubt: UnsupportedChoice | None = None,
     ) -> str:
-        """The meaning of a word for this operation: the user's, or the first, with a question about the others."""
-        given = self.draft.given_meaning(f, said, anywhere=anywhere)
-        found = given or self.draft.meaning(said, meanings, f, doubt)
-        if given or doubt or meanings != ["value"]:
-            self.draft.answers.setdefault(f, {})[said] = found
-        return found
+        """Record and return the meaning of the token `said`: the user's, or the first, asking about the others."""
+        user_meaning = self.draft.given_meaning(f, said, anywhere=anywhere)
+        meaning = user_meaning or self.draft.meaning(said, meanings, f, doubt)
+        if user_meaning or doubt or meanings != ["value"]:
+            self.draft.answers.setdefault(f, {})[said] = meaning
+        return meaning
 
 
 class Answer:
-    """One distinct answer of the operation `f`. `said` has all its answers, and `known` is the usual meaning."""
+    """One distinct response to operation `f`. `said` holds all its responses, and `known` is the usual meaning."""
 
     def __init__(self, survey: ResponseIndex, f: str, value: Any) -> None:
         self.survey, self.f, self.value = survey, f, value
@@ -89,5 +95,5 @@ class Answer:
 
 
 def known_text(answer: Any) -> str | None:
-    """The known meaning of a text. A number in an answer is no HTTP status."""
+    """Return a string's known meaning. A number in a response is not treated as an HTTP status."""
     return known_meaning(answer) if type(answer) is str and not answer.isdecimal() else None

@@ -64,18 +64,22 @@ class _Records:
         self._sample, self._table, self._layout = sample, sample.table, sample.layout
 
     def repeats(self, fields: Sequence[str], *, must_differ: bool) -> int:
-        """How many operations repeat the id of an earlier one; 0 if an id belongs to different changes."""
+        """Count the operations that look like retries of an earlier id. Return 0 if different updates share an id.
+
+        With `must_differ`, count only updates whose outcome differs from the first attempt's. Otherwise, count all
+        repeated updates, and the reads whose outcome differs.
+        """
         ids = values_at(request_ids(self._table, fields), self._layout.asked)
         first: dict[Hashable, int] = {}
         count = 0
-        for kind, places in self._sample.kind_rows.items():
+        for kind, indices in self._sample.kind_rows.items():
             is_read = kind in ONLY_READING
-            for place in places:
-                if ids[place] is None or (earlier := first.setdefault((ids[place], is_read), place)) == place:
+            for index in indices:
+                if ids[index] is None or (earlier := first.setdefault((ids[index], is_read), index)) == index:
                     continue
-                if not is_read and not self._is_same_request(earlier, place):
+                if not is_read and not self._is_same_request(earlier, index):
                     return 0
-                ends_differently = self._endings[earlier] != self._endings[place]
+                ends_differently = self._endings[earlier] != self._endings[index]
                 count += (ends_differently and not must_differ) if is_read else (ends_differently or not must_differ)
         self._table.require_all_repeats(fields)
         return count

@@ -1,4 +1,4 @@
-"""Infers whether times are rounded. A recorder rounds what it measures, but a history that somebody typed is exact."""
+"""Infers whether timestamps are rounded. Measured times are, but handwritten ones are exact."""
 
 from itertools import groupby
 from typing import Any, Final
@@ -11,11 +11,11 @@ from ..rows.time_order import in_time_order
 from .draft import MappingBuilder
 
 MEASURED: Final = 50
-"""So many operations whose times have a unit were measured, and not typed."""
+"""With at least this many operations, times that have a unit are assumed to be measured, not handwritten."""
 
 
 def infer_rounding(draft: MappingBuilder, table: Table) -> None:
-    """Give the meaning `rounded`, with a question if the times may be exact. The clients must be known."""
+    """Assign the meaning `rounded`, and ask if the times may be exact. The client field must already be known."""
     reading = draft.reading()
     rounding = None if draft.is_given("rounded") else rounding_of(reading, table, draft.having(*TIMES))
     if rounding is None:

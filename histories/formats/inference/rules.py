@@ -1,4 +1,4 @@
-"""What rules return, and the two ways in which a list of them decides."""
+"""The result types of inference rules, and two ways to evaluate a list of rules."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import ParamSpec, TypeAlias, TypeVar
@@ -7,17 +7,17 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 Meanings: TypeAlias = Sequence[str] | None
-"""The meanings that a word may have, the likeliest first. Several become a question. None: the rule does not apply."""
+"""A token's possible meanings, most likely first, or None if the rule does not apply. Several form an ambiguity."""
 
 Choices: TypeAlias = Sequence[Mapping[str, str]] | None
-"""The ways to give meanings to fields, the likeliest first. Several become a question."""
+"""Possible assignments of meanings to fields, most likely first. Several form an ambiguity."""
 
 
 def first(rules: Iterable[Callable[P, T | None]], *args: P.args, **kwargs: P.kwargs) -> T | None:
     """The result of the first rule that applies. A rule that does not apply returns None."""
     for rule in rules:
-        if (found := rule(*args, **kwargs)) is not None:
-            return found
+        if (result := rule(*args, **kwargs)) is not None:
+            return result
     return None
 
 

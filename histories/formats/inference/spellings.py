@@ -1,4 +1,4 @@
-"""Keeps cells apart that are spelled differently but typed alike: `1.1` and `1.10`, `NA` and `None`."""
+"""Distinguishes table cells whose different spellings parse to one value: `1.1` and `1.10`, `NA` and `None`."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -15,9 +15,9 @@ _VALUES: Final = ("input", "value", "output", "expected", "new")
 
 
 def infer_spellings(draft: MappingBuilder, table: Table) -> None:
-    """Decide which spellings of one number, truth or null are different keys, clients or values.
+    """Decide which spellings of one number, boolean or null are different keys, clients or values.
 
-    They are different if changes use both. Else it is a question: one program may print what another one wrote.
+    They differ if updates use both. Otherwise it is ambiguous, because one program may reformat what another wrote.
     """
     if not table.source.spellings:
         return
@@ -29,18 +29,28 @@ def infer_spellings(draft: MappingBuilder, table: Table) -> None:
             are_used = spellings <= {text for text, is_change, _ in cells if is_change}
             _decide(draft, table, [field], value, spellings, is_sure=are_used)
     fields, writes = draft.having(*_VALUES), MUTATING_OPS - COUNTER_OPS - {"delete", "acquire", "release", "transfer"}
-    asks = [kind in writes for kind in kinds]
-    if draft.invocations:  # the value of a completion is an answer, and was not written
+    is_write_row = [kind in writes for kind in kinds]
+    if draft.invocations:  # A completion's value is a response, not a written value.
         types = table.joined(draft.having("type"))
-        asks = [
-            is_write and option_token(each) in draft.invocations for is_write, each in zip(asks, types, strict=True)
+        is_write_row = [
+            is_write and option_token(each) in draft.invocations
+            for is_write, each in zip(is_write_row, types, strict=True)
         ]
-    written = _texts(table, draft.having("input", "value", "new"), asks) - {""}
+    written = _texts(table, draft.having("input", "value", "new"), is_write_row) - {""}
     read = _texts(table, draft.having("output", "value"), [kind in READ_OPS for kind in kinds])
     for value, spellings in _alike(written | read):
-        own = spellings & written
-        if len(own) > 1 or (own and not isinstance(value, int)):  # pandas makes 1.0 of 1 in a column with gaps
-            _decide(draft, table, fields, value, own if value is None else spellings, is_sure=own == spellings - {""})
+        written_spellings = spellings & written
+        if len(written_spellings) > 1 or (
+            written_spellings and not isinstance(value, int)
+        ):  # pandas turns 1 into 1.0 in a column with gaps.
+            _decide(
+                draft,
+                table,
+                fields,
+                value,
+                written_spellings if value is None else spellings,
+                is_sure=written_spellings == spellings - {""},
+            )
 
 
 def _texts(table: Table, fields: Sequence[str], rows: Sequence[bool]) -> set[str]:
@@ -48,23 +58,23 @@ def _texts(table: Table, fields: Sequence[str], rows: Sequence[bool]) -> set[str
 
 
 def _alike(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
-    """Each value that several of the texts stand for, with these texts."""
-    found = defaultdict(set)
+    """Return each value that has several spellings among the texts, with those spellings."""
+    by_value = defaultdict(set)
     for text in sorted({*texts}):
         if not isinstance(value := value_of(text), list | dict | tuple | set):
-            found[type(value), value].add(text)
-    return [(value, spellings) for (_, value), spellings in found.items() if len(spellings) > 1]
+            by_value[type(value), value].add(text)
+    return [(value, spellings) for (_, value), spellings in by_value.items() if len(spellings) > 1]
 
 
 def _decide(
     draft: MappingBuilder, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, is_sure: bool
 ) -> None:
-    """Keep the unusual spellings of the value as texts, unless they stand for it."""
-    doubted = ["value", "null"] if value is None else ["decoded", "value"]
+    """Decide whether each non-canonical spelling means the value, or stays a distinct string."""
+    possible = ["value", "null"] if value is None else ["decoded", "value"]
     for text in sorted(texts - {"" if value is None else option_token(value)}):
         is_apart = is_sure and not isinstance(value, int) and len(texts) > 1  # 1 and 1.0 are equal in most programs
-        said = option_token(text)
-        meaning = draft.given_meaning("", said) or draft.meaning(said, ["value"] if is_apart else doubted)
-        draft.spellings[said] = meaning
+        token = option_token(text)
+        meaning = draft.given_meaning("", token) or draft.meaning(token, ["value"] if is_apart else possible)
+        draft.spellings[token] = meaning
         if meaning == "value":
             table.keep_text(fields, text)

@@ -1,4 +1,4 @@
-"""Finds the meanings that the values allow for a field whose name says nothing, and asks if there are several."""
+"""Infers the possible meanings of fields with unrecognized names from their values, and asks if there are several."""
 
 import re
 from collections import Counter, defaultdict
@@ -33,7 +33,7 @@ _LABELS: Final = {"none": "irrelevant", "swapped": "whether a cas swapped"}
 
 
 def account_for_the_rest(sample: Sample) -> None:
-    """`color=red`: each field that is left gets a meaning, or `none`. The likeliest field for answers comes first."""
+    """`color=red`: give each remaining field a meaning or `none`, starting with the most likely response field."""
     for field in sorted(sample.free(), key=lambda each: fit_as_answer(sample, each), reverse=True):
         _account(sample, field)
 
@@ -41,17 +41,17 @@ def account_for_the_rest(sample: Sample) -> None:
 def _account(sample: Sample, field: Field) -> None:
     """Find every meaning that the field may still have, and ask if there are several."""
     draft = sample.draft
-    found = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
-    possible = [meaning for meaning in found if not draft.is_given(meaning)]
+    candidates = dict.fromkeys(meaning for rule in MEANING_RULES for meaning in rule(sample, field))
+    possible = [meaning for meaning in candidates if not draft.is_given(meaning)]
     meanings = first(CERTAINTY_RULES, sample, field, possible) or ["none", *possible]
     choices = {}
     for meaning in meanings:
-        kept = [] if meaning in ("none", "client") else draft.having(meaning)
-        choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *kept)
-    is_passed_over = meanings[0] == "none"
-    if is_passed_over and _looks_like_nx(field) and not draft.is_given("ifabsent"):
+        existing = [] if meaning in ("none", "client") else draft.having(meaning)
+        choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *existing)
+    is_ignored = meanings[0] == "none"
+    if is_ignored and _looks_like_nx(field) and not draft.is_given("ifabsent"):
         choices["only if absent"] = field_option("ifabsent", field.name)
-    draft.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_passed_over else None)
+    draft.ask(f"what `{field.name}` is", choices, doubt_about(sample, field) if is_ignored else None)
     is_node = meanings == ["none"] and sample.free("node")[:1] == [field] and not draft.having("node")
     sample.give("node" if is_node else meanings[0], [field])
 
@@ -71,14 +71,14 @@ def guess_named_field_of_jepsen(glance: FilePreview) -> bool:
 
 
 def guess_lacking_field_of_jepsen(glance: FilePreview) -> bool:
-    """Mirrors `_account`: where keys, inputs or answers are lacking, a field such as `:shard` may hold them."""
+    """Mirrors `_account`: if keys, inputs or outputs are missing, a field such as `:shard` may hold them."""
     columns = glance.columns
     has_keys = any(columns.key) or not glance.kinds.isdisjoint(("txn", "transfer"))
     return bool(glance.unknown) and not (has_keys and any(columns.input) and any(columns.output))
 
 
 def is_inert(glance: FilePreview, field: str, records: int) -> bool:
-    """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
+    """Return whether an unknown JSON field is irrelevant, because it is constant or unique to each record."""
     is_unknown = stem(field) not in IGNORABLE_FIELDS and candidate_meanings(field).keys() <= {"id", "index", "remark"}
     is_complete = any(glance.columns.input) and any(glance.columns.output)
     if not is_unknown or names_transaction(field) or glance.format == "jepsen" or not is_complete:
@@ -101,8 +101,8 @@ def _has_http_codes(field: Field) -> bool:
 def _may_say_swapped(sample: Sample, field: Field) -> Iterator[str]:
     """`cas cas_ok=true`: a boolean that is true for no other operation, whatever its name."""
     has_responses = sample.draft.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
-    said = field.answers({"cas"})
-    is_flag = said <= {False, True} and (True in said or (said and "cas" in parts_of(field.name)))
+    values = field.answers({"cas"})
+    is_flag = values <= {False, True} and (True in values or (values and "cas" in parts_of(field.name)))
     if is_flag and not has_responses and not _is_harmless(field) and not any(field.answers(sample.present - TESTING)):
         yield "swapped"
 
@@ -122,9 +122,9 @@ def _may_hold_outcomes(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_identify(field: Field) -> bool:
     """Whether every operation has a name or a number in the field, and some share one."""
-    cells, said = field.asked, {*field.asked}
-    repeats = len(said) > 1 and (len(said) < len(cells) or len(cells) <= 3)
-    are_names = None not in said and not types(said) & {bool, float}
+    cells, values = field.asked, {*field.asked}
+    repeats = len(values) > 1 and (len(values) < len(cells) or len(cells) <= 3)
+    are_names = None not in values and not types(values) & {bool, float}
     return repeats and are_names and not field.suggests("remark", "time") and not _is_harmless(field)
 
 
@@ -140,14 +140,14 @@ def _may_be_the_client(sample: Sample, field: Field) -> Iterator[str]:
 
 def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
     """`write shard=a`, `read shard=a`: values are read in the group in which they were written."""
-    keys, said = sample.draft.having("key"), {*field.asked}
+    keys, values = sample.draft.having("key"), {*field.asked}
     if not _may_identify(field) or field.is_circumstance or {"transfer", "txn"} & sample.present:
         return
-    are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
+    are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in values)
     if are_words or sample.determines(keys, field.name):
         return
     inside, across = _flows(sample, field.asked)
-    is_phase, are_numbers = len([*groupby(field.asked)]) == len(said), int in types(said)
+    is_phase, are_numbers = len([*groupby(field.asked)]) == len(values), int in types(values)
     if any(stem(each) in OFFICIAL or len(sample.field(each).inputs()) > 1 for each in keys):
         is_of_clients = sample.determines(sample.draft.having("client"), field.name)
         is_clear = inside > 1 or (inside and not are_numbers and not is_of_clients)
@@ -159,7 +159,7 @@ def _may_be_the_key(sample: Sample, field: Field) -> Iterator[str]:
 
 
 def _may_fill_answers(sample: Sample, field: Field) -> Iterator[str]:
-    """`read cached=5`, where other reads have their answer in `value`."""
+    """`read cached=5`, where other reads have their response in `value`."""
     if fills_answers(sample, field):
         yield "output"
 
@@ -181,7 +181,7 @@ def _surely_outcome(sample: Sample, field: Field, possible: list[str]) -> list[s
 
 
 def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
-    """`doc=a`: the name is one for keys, no value crosses its groups, and no client keeps to one of them."""
+    """`doc=a`: the name suggests a key, no value crosses its groups, and the client does not determine it."""
     is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
     if "key" not in possible or "output" in possible or not is_named or sample.draft.having("key"):
         return None
@@ -190,7 +190,7 @@ def _surely_key(sample: Sample, field: Field, possible: list[str]) -> list[str] 
 
 
 def _needed_for_answers(sample: Sample, field: Field, possible: list[str]) -> list[str] | None:
-    """`read saw=5`, where reads have no other answer. It is no question if no other field fits nearly as well."""
+    """`read saw=5`, where reads have no other response. It is unambiguous if no other field fits nearly as well."""
     if possible[:1] != ["output"] or not lacks_answers(sample, field) or not field.answers(READ_OPS):
         return None
     fit = fit_as_answer(sample, field)
@@ -201,24 +201,26 @@ def _needed_for_answers(sample: Sample, field: Field, possible: list[str]) -> li
 
 
 CERTAINTY_RULES: Final = (_surely_outcome, _surely_key, _needed_for_answers)
-"""Each rule picks meanings from the possible ones. If none applies, the field has no meaning, with a question."""
+"""Each rule narrows the possible meanings. If none applies, the field is ignored, and the meanings are offered."""
 
 
 def _flows(sample: Sample, groups: Sequence[Any]) -> tuple[int, int]:
-    """How many values were read in the group in which they were written, and how many only in another one.
+    """Count the values that were read in a group that wrote them, and the values that were read in another group.
 
-    An answer of a counter comes from another group if it is greater than all that was added in its own.
+    A counter's value comes from another group if it exceeds the total that was added in its own.
     """
-    homes, added = defaultdict(set), Counter[Any]()
+    writer_groups, added = defaultdict(set), Counter[Any]()
     inputs = zip(groups, sample.kinds, sample.having("input", "value").asked, sample.having("new").asked, strict=True)
-    for group, _, given, new in (each for each in inputs if each[1] in MUTATING_OPS):
-        added[group] += given if type(given) is int else 1
-        for value in elements([given, new]):
-            homes[value].add(group)
-    answers = [*zip(groups, sample.proofs(), strict=True)]
+    for group, _, argument, new in (each for each in inputs if each[1] in MUTATING_OPS):
+        added[group] += argument if type(argument) is int else 1
+        for value in elements([argument, new]):
+            writer_groups[value].add(group)
+    responses = [*zip(groups, sample.proofs(), strict=True)]
     if COUNTER_OPS & sample.present or ("add" in sample.present and tuple not in types(sample.read())):
         only_grows = sample.present <= {"inc", "add", "read", "get"} and len(sample.kinds) == len(sample.layout.asked)
-        return 0, only_grows * sum(type(v) is int and added[group] < v <= added.total() for group, v in answers)
-    reads = {(group, value) for group, answer in answers for value in elements([answer]) if value in homes}
-    inside = sum(group in homes[value] for group, value in reads)
+        return 0, only_grows * sum(type(v) is int and added[group] < v <= added.total() for group, v in responses)
+    reads = {
+        (group, value) for group, response in responses for value in elements([response]) if value in writer_groups
+    }
+    inside = sum(group in writer_groups[value] for group, value in reads)
     return inside, len(reads) - inside

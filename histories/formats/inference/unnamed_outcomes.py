@@ -1,4 +1,4 @@
-"""The rules by which a field whose name says nothing may tell how operations ended."""
+"""Rules for whether a field with an unrecognized name holds outcomes or errors."""
 
 import re
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ _FAILURES: Final = frozenset(("fail", "info"))
 
 
 def as_outcome(sample: Sample, field: Field) -> Iterator[str]:
-    """The meanings `error` and `outcome`, as far as the field may have them."""
+    """Yield whichever of the meanings `error` and `outcome` the field may have."""
     candidate = _Candidate(sample, field)
     if not candidate.type or sample.draft.fields.get("outcome") == () or any_holds(EXCLUDING_RULES, candidate):
         return
@@ -24,18 +24,18 @@ def as_outcome(sample: Sample, field: Field) -> Iterator[str]:
 
 
 def is_surely_outcome(sample: Sample, field: Field) -> bool:
-    """Whether the field has words for failures, and one for success: a known one, or the one beside answers."""
-    said, good = field.answers(), sample.beside_answers(field)
-    if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in said):
+    """Return whether the field has known failure tokens, and a success token that is known or evident from reads."""
+    tokens, success_tokens = field.answers(), sample.beside_answers(field)
+    if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in tokens):
         return False
-    known = {each: known_meaning(each) for each in said if type(each) is str and len(each) > 1}
+    known = {each: known_meaning(each) for each in tokens if type(each) is str and len(each) > 1}
     failures = {each for each, meaning in known.items() if meaning in _FAILURES}
-    has_success = "ok" in known.values() or (len(good) == 1 and good <= known.keys() - failures)
-    return bool(failures) and has_success and known.keys() == said and said.isdisjoint(sample.written())
+    has_success = "ok" in known.values() or (len(success_tokens) == 1 and success_tokens <= known.keys() - failures)
+    return bool(failures) and has_success and known.keys() == tokens and tokens.isdisjoint(sample.written())
 
 
 class _Candidate:
-    """A field without a meaning. `said` has its values for operations that ended, and `good` for answered ones."""
+    """A free field. `said` holds its values for completed operations, and `good` for evidently successful ones."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field = sample, field
@@ -56,7 +56,7 @@ def _named_for_something_else(candidate: _Candidate) -> bool:
 
 
 def _known_at_the_invocation(candidate: _Candidate) -> bool:
-    """`invoke fast=true`, `invoke fast=false`: a field that varies before the answer is no outcome."""
+    """`invoke fast=true`, `invoke fast=false`: a field that already varies in invocations is not an outcome."""
     field = candidate.field
     return bool(candidate.sample.draft.invocations) and None not in field.asked and len(field.inputs()) > 1
 
@@ -67,7 +67,7 @@ def _constant(candidate: _Candidate) -> bool:
 
 
 def _another_field_has_the_outcomes(candidate: _Candidate) -> bool:
-    """Beside `status`, only the reason of a failure or a flag that only changes have can add something."""
+    """If there is a `status`, only a failure reason or a flag that only updates have adds information."""
     sample, field = candidate.sample, candidate.field
     beside = {other for each, other in zip(field.answered, sample.having("outcome").answered, strict=True) if each}
     is_reason = None in candidate.said and ("fail" in candidate.known or beside == {False})
@@ -84,7 +84,7 @@ EXCLUDING_RULES: Final = (
 
 
 def _empty_beside_answers(candidate: _Candidate) -> bool:
-    """`oops=disk` on one write, and nothing, 0 or false on all reads that were answered."""
+    """`oops=disk` on one write, and null, 0 or false on all successful reads."""
     is_measure = candidate.type is int and len(candidate.said) > 3 and candidate.field.inputs()
     can_be_empty = bool(candidate.said & {None, 0}) or candidate.type is bool
     return can_be_empty and not any(candidate.good) and not is_measure
@@ -94,25 +94,25 @@ ERROR_RULES: Final = (_empty_beside_answers,)
 
 
 def _codes(candidate: _Candidate) -> bool:
-    """`how=200` and `how=503`, or 1 and 0, of which one stands beside all answers."""
+    """`how=200` and `how=503`, or 1 and 0, where all successful reads have the same code."""
     are_known = all(map(known_meaning, candidate.said)) or candidate.words == {0, 1}
     return candidate.type is int and len(candidate.good) <= 1 and are_known
 
 
 def _few_words(candidate: _Candidate) -> bool:
-    """`fine` and `meh`, of which some never stand beside an answer. `n1` and `n2` are names."""
-    said, good = candidate.said, candidate.good
-    if candidate.type is not str or len(said) > FEW or good == said:
+    """`fine` and `meh`, where some token never occurs on a successful read. `n1` and `n2` are names."""
+    tokens, success_tokens = candidate.said, candidate.good
+    if candidate.type is not str or len(tokens) > FEW or success_tokens == tokens:
         return False
-    if (None in good and not candidate.is_flag) or (None in said and not candidate.known):
+    if (None in success_tokens and not candidate.is_flag) or (None in tokens and not candidate.known):
         return False
-    are_known = bool(candidate.known) and _FAILURES.isdisjoint(map(known_meaning, good))
-    are_names = len(good) > 1 or all(re.search(r"\d|^.$", str(each)) for each in candidate.words)
+    are_known = bool(candidate.known) and _FAILURES.isdisjoint(map(known_meaning, success_tokens))
+    are_names = len(success_tokens) > 1 or all(re.search(r"\d|^.$", str(each)) for each in candidate.words)
     return are_known or not are_names
 
 
 def _truths(candidate: _Candidate) -> bool:
-    """`fine=false` on one write, and true beside all answers."""
+    """`fine=false` on one write, and true on all successful reads."""
     return candidate.type is bool and False not in candidate.good
 
 

@@ -1,4 +1,4 @@
-"""The rules by which a field whose name says nothing may hold inputs or answers."""
+"""Rules for whether a field with an unrecognized name holds inputs or responses."""
 
 from collections.abc import Iterator
 from functools import cached_property
@@ -14,9 +14,9 @@ _PLAIN_WRITES: Final = WRITE_OPS - {"add"}
 
 
 def as_value(sample: Sample, field: Field) -> Iterator[str]:
-    """The meanings `output`, `input` and `value`, as far as the field may have them."""
-    is_asked = sample.draft.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
-    if not sample.is_late(field) and (is_asked or field.suggests("remark") or field.is_circumstance):
+    """Yield whichever of the meanings `output`, `input` and `value` the field may have."""
+    is_in_invocations = sample.draft.invocations and field.inputs(READ_OPS) >= field.answers(READ_OPS) != set()
+    if not sample.is_late(field) and (is_in_invocations or field.suggests("remark") or field.is_circumstance):
         return
     candidate = _Candidate(sample, field)
     if any_holds(OUTPUT_RULES, candidate):
@@ -28,35 +28,38 @@ def as_value(sample: Sample, field: Field) -> Iterator[str]:
 
 
 def fit_as_answer(sample: Sample, field: Field) -> int:
-    """How many signs there are that the field holds the answers of reads, if no other field is known to."""
-    said = field.answers(READ_OPS) - {()}
-    if not (said and lacks_answers(sample, field)):
+    """Score from 0 to 4 how well the field fits the responses of reads. It is 0 if another field holds them."""
+    values = field.answers(READ_OPS) - {()}
+    if not (values and lacks_answers(sample, field)):
         return 0
-    if "transfer" in sample.present or tuple in types(said):
-        return 2 * (tuple in types(said))
+    if "transfer" in sample.present or tuple in types(values):
+        return 2 * (tuple in types(values))
     is_counter, written = bool(sample.present & (COUNTER_OPS | {"add"})), {*map(str, sample.written())}
-    fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, said))
+    fitting = sum(each.isdecimal() if is_counter else each in written for each in map(str, values))
     is_rich, is_late = fitting > 2 and not is_counter, sample.is_late(field)
     is_own = is_late and field.is_only_of(READ_OPS | COUNTER_OPS, answered=True)
-    return 0 if 2 * fitting < len(said) and not (fitting and is_own) else 1 + is_rich + is_late + is_own
+    return 0 if 2 * fitting < len(values) and not (fitting and is_own) else 1 + is_rich + is_late + is_own
 
 
 def lacks_answers(sample: Sample, field: Field) -> bool:
-    """Whether reads lack answers without the field. Those of registers may all be null, if it has none better."""
+    """Return whether reads still need a response field.
+
+    A register's reads may all be null. In that case they need one only if `field` has written values, for reads only.
+    """
     may_be_null = sample.having("output", "value") and sample.present.isdisjoint(COUNTER_OPS | {"add", "transfer"})
     is_better = field.is_only_of(READ_OPS, answered=True) and elements(field.answers(READ_OPS)) & sample.written()
     return not sample.read() and bool(is_better or not may_be_null)
 
 
 def fills_answers(sample: Sample, field: Field) -> bool:
-    """Whether only reads have the field, and only those reads that have no answer elsewhere."""
+    """Return whether the field occurs only on reads that have no response in another field."""
     cells = (each.of(READ_OPS, answered=True) for each in (field, sample.having("output", "value")))
-    beside = {answer for own, answer in zip(*cells, strict=True) if own is not None}
-    return beside == {None} and not field.answers(sample.present - READ_OPS) and not sample.present <= READ_OPS
+    other_responses = {response for own, response in zip(*cells, strict=True) if own is not None}
+    return other_responses == {None} and not field.answers(sample.present - READ_OPS) and not sample.present <= READ_OPS
 
 
 def guess_answers_of_reads(glance: FilePreview) -> bool:
-    """Mirrors `fills_answers`: only reads have `cached`, so it may hold their answers, although its name is known."""
+    """Mirrors `fills_answers`: only reads have `cached`, so it may hold responses, although its name is known."""
     return glance.format == "paired" and any(all(map(glance.is_read, glance.lines_with(f))) for f in glance.unused)
 
 
@@ -68,16 +71,16 @@ class _Candidate:
         self.read = elements(elements(field.answers(READ_OPS)))
         self.is_varied = len({*field.answered}) > 1 and not field.suggests("remark", "id")
         self.nothing_is_read = elements(sample.read()).isdisjoint(sample.written())
-        """Whether no read answers a written value, by the fields that are known so far."""
+        """Whether no read returns a written value, according to the fields mapped so far."""
 
     @cached_property
     def silent(self) -> set[str]:
-        """The operations that could have an answer, and have none so far."""
+        """The operation kinds that could have a response, but have none so far."""
         sample = self.sample
-        found = {
+        kinds = {
             kind for kind in sample.present - _PLAIN_WRITES if not sample.having("output", "swapped").answers({kind})
         }
-        return found - {kind for kind in READ_OPS | {"acquire"} if sample.having("value").answers({kind})}
+        return kinds - {kind for kind in READ_OPS | {"acquire"} if sample.having("value").answers({kind})}
 
     @cached_property
     def of_silent(self) -> set[Any]:
@@ -86,13 +89,13 @@ class _Candidate:
 
 
 def _shows_written_values(candidate: _Candidate) -> bool:
-    """`read saw=5` after `write 5`, while the known answers have no written value."""
+    """`read saw=5` after `write 5`, where the known responses include no written value."""
     read, written = candidate.read, candidate.sample.written()
     return bool(candidate.nothing_is_read and read & written) and (candidate.is_late or read <= written)
 
 
 def _anything_for_reads_without_answers(candidate: _Candidate) -> bool:
-    """`read saw=9`, where reads have no other answer. Even a value that nobody wrote may be what they found."""
+    """`read saw=9`, where reads have no other response. They may have returned a value that was never written."""
     sample, field = candidate.sample, candidate.field
     if not (candidate.is_varied and candidate.read and lacks_answers(sample, field)):
         return False
@@ -100,7 +103,7 @@ def _anything_for_reads_without_answers(candidate: _Candidate) -> bool:
 
 
 def _sums_of_a_counter(candidate: _Candidate) -> bool:
-    """`inc now=1`, `inc now=2`, where increments have no other answer."""
+    """`inc now=1`, `inc now=2`, where increments have no other response."""
     are_numbers = types(candidate.of_silent) == {int} and not candidate.field.suggests("index")
     return candidate.is_varied and are_numbers and bool(candidate.silent & COUNTER_OPS)
 
@@ -111,9 +114,9 @@ def _mostly_written_values(candidate: _Candidate) -> bool:
 
 
 def _answers_of_silent_operations(candidate: _Candidate) -> bool:
-    """`cas won=true`, in a field that only operations without another answer have."""
-    are_truths = bool in types(candidate.field.answers(candidate.silent - READ_OPS))
-    return bool(candidate.of_silent) and (candidate.is_late or are_truths)
+    """`cas won=true`, in a field that occurs only on operations without another response."""
+    are_booleans = bool in types(candidate.field.answers(candidate.silent - READ_OPS))
+    return bool(candidate.of_silent) and (candidate.is_late or are_booleans)
 
 
 OUTPUT_RULES: Final = (
@@ -133,7 +136,7 @@ def _amounts(candidate: _Candidate) -> bool:
 
 
 def _values_that_reads_answer(candidate: _Candidate) -> bool:
-    """`write blob=7` before `read → 7`, while no read answers a known input."""
+    """`write blob=7` before `read → 7`, where no read returns a known input."""
     return candidate.nothing_is_read and bool(candidate.field.inputs(WRITE_OPS) & elements(candidate.sample.read()))
 
 
@@ -141,7 +144,7 @@ INPUT_RULES: Final = (_amounts, _values_that_reads_answer)
 
 
 def _amounts_and_sums(candidate: _Candidate) -> bool:
-    """`inc n=5`, `read n=5`: one field has the inputs of a counter and its answers."""
+    """`inc n=5`, `read n=5`: one field holds both a counter's inputs and its responses."""
     return _amounts(candidate) and _anything_for_reads_without_answers(candidate)
 
 

@@ -10,7 +10,7 @@ from .sample import Sample
 
 
 def infer_value_field(sample: Sample) -> None:
-    """`write value=OK`: decide whether the field holds the answers of changes, or keys too."""
+    """`write value=OK`: decide whether the field holds the responses to updates, or also keys."""
     if not sample.draft.having("value") or sample.draft.invocations or sample.draft.is_given("value"):
         return
     field = _ValueField(sample)
@@ -18,7 +18,7 @@ def infer_value_field(sample: Sample) -> None:
 
 
 class _ValueField:
-    """`said` has the values of changes in the field. `inputs` is the field that is named like an input, if any."""
+    """The `value` field. `said` holds its values for updates. `inputs` is the field named like an input, if any."""
 
     def __init__(self, sample: Sample) -> None:
         self.sample, self.values, self.inputs = sample, sample.having("value"), sample.having("input")
@@ -28,13 +28,13 @@ class _ValueField:
         self.as_answer = {"output": "+".join((*sample.draft.having("output"), self.name)), "value": ""}
 
     def holds_answers(self) -> Choices:
-        """The field has the answers. If reads answer its values and not those of `inputs`, that is a question."""
+        """Map the field as the output. If reads return its values and not the values of `inputs`, offer both."""
         read = self.sample.read()
         is_read = read & self.values.inputs(WRITE_OPS) and read.isdisjoint(self.inputs.inputs(WRITE_OPS))
         return [self.as_answer, {"value": self.name, "input": ""}] if is_read and self.inputs else [self.as_answer]
 
     def may_confirm(self) -> bool:
-        """Whether changes have something in the field that no read answers, and their inputs can be elsewhere."""
+        """Return whether the field's values for updates are never read, and their inputs can be in another field."""
         are_elsewhere = self.writes_have_inputs or ("ok" in map(known_meaning, self.said) and self.sample.free())
         return bool(self.said and self.said.isdisjoint(self.sample.read()) and are_elsewhere)
 
@@ -44,12 +44,12 @@ def _is_word(value: Any) -> bool:
 
 
 def _known_confirmations(field: _ValueField) -> Choices:
-    """`write value=OK data=5`: changes have only words for outcomes in the field."""
+    """`write value=OK data=5`: updates have only status tokens in the field."""
     return field.holds_answers() if all(map(_is_word, field.said)) and field.may_confirm() else None
 
 
 def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
-    """`inc value=roger`: counters and locks take no texts, but for the name of a lock."""
+    """`inc value=roger`: counters and locks take no strings, except for the name of a lock."""
     present, values = field.sample.present, field.values
     if not present <= COUNTER_OPS | READ_OPS | {"acquire", "release"} or types(values.of({"acquire"})) == {str}:
         return None
@@ -60,7 +60,7 @@ def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
 
 
 def _inputs_have_their_own_field(field: _ValueField) -> Choices:
-    """`write arg=5 value=4`: all inputs are in `arg`, and no other field has answers."""
+    """`write arg=5 value=4`: all inputs are in `arg`, and no other field has responses."""
     sample = field.sample
     has_parts = PARTS.keys().isdisjoint(sample.present) or field.inputs.inputs(PARTS)
     has_all_inputs = field.inputs and field.writes_have_inputs and has_parts
@@ -69,8 +69,8 @@ def _inputs_have_their_own_field(field: _ValueField) -> Choices:
 
 def _amounts_or_sums(field: _ValueField) -> Choices:
     """`inc value=1`, `inc value=2`: numbers up to the count of increments may be amounts or sums."""
-    sample, said = field.sample, field.said
-    are_small = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(field.values.of(COUNTER_OPS))
+    sample, values = field.sample, field.said
+    are_small = types(values) == {int} and values != {1} and max(map(abs, values)) <= len(field.values.of(COUNTER_OPS))
     is_open = sample.present <= COUNTER_OPS | READ_OPS and not sample.having("output").answers(COUNTER_OPS)
     return [field.as_it_is, field.as_answer] if are_small and is_open else None
 

@@ -1,4 +1,4 @@
-"""Infers which fields hold the inputs and the answers of operations."""
+"""Infers which fields hold the inputs and responses of operations."""
 
 from typing import Any
 
@@ -38,16 +38,16 @@ def named_values(sample: Sample) -> None:
 
 def _agreeing(sample: Sample, fields: list[Field], *, answered: bool) -> list[str]:
     """The first field, and the later ones that never contradict it."""
-    found: list[str] = []
+    names: list[str] = []
     for field in fields:
-        rows = zip(field.of(None, answered=answered), sample.field(*found).of(None, answered=answered), strict=True)
+        rows = zip(field.of(None, answered=answered), sample.field(*names).of(None, answered=answered), strict=True)
         if all(own is None or other is None or own == other for own, other in rows):
-            found.append(field.name)
-    return found
+            names.append(field.name)
+    return names
 
 
 def _is_input(sample: Sample, field: Field) -> bool:
-    """Whether a field that is named like an input is none of the parts of one, and does not count requests."""
+    """Return whether a field named like an input is a whole input, not a part of one or a request counter."""
     simple = sample.present - PARTS.keys()
     is_everywhere = None not in field.asked and tuple not in types(field.asked)
     are_ids = len(field.inputs()) == len(sample.kinds) and bool(field.of(READ_OPS))
@@ -59,31 +59,35 @@ def _is_input(sample: Sample, field: Field) -> bool:
 
 
 def answers_in_inputs(sample: Sample) -> None:
-    """`read arg=5`: a field that is named like an input holds the answers too, if no other field does."""
+    """`read arg=5`: a field named like an input also holds the responses, if no other field does."""
     draft, inputs = sample.draft, sample.having("input")
     if sample.read() or draft.having("output") or draft.is_given("output"):
         return
     swaps = {each for each in inputs.answers({"cas"}) if type(each) is bool}
     grants = {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
-    found = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if draft.invocations else set())
-    answers = found | grants | swaps
-    if not answers or _is_placeholder(sample, inputs, answers) or (tuple in types(answers) and inputs.stem in LISTS):
+    read_values = inputs.answers(READ_OPS) - (inputs.inputs(READ_OPS) if draft.invocations else set())
+    responses = read_values | grants | swaps
+    if (
+        not responses
+        or _is_placeholder(sample, inputs, responses)
+        or (tuple in types(responses) and inputs.stem in LISTS)
+    ):
         return
     kinds = READ_OPS | ({"acquire", "cas"} if swaps else {"acquire"})
-    answering = [each for each in draft.having("input") if sample.field(each).answers(kinds)]
-    draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
-    draft.give("output" if draft.having("input") else "value", *answering)
+    response_fields = [each for each in draft.having("input") if sample.field(each).answers(kinds)]
+    draft.fields["input"] = tuple(each for each in draft.having("input") if each not in response_fields)
+    draft.give("output" if draft.having("input") else "value", *response_fields)
 
 
-def _is_placeholder(sample: Sample, inputs: Field, answers: set[Any]) -> bool:
-    """Whether all reads have one text that nobody wrote among the inputs, and another field has more for them."""
-    is_one_word = types(answers) == {str} and len(answers) == 1 and not answers & inputs.inputs(WRITE_OPS)
+def _is_placeholder(sample: Sample, inputs: Field, responses: set[Any]) -> bool:
+    """Return whether all reads have the same unwritten string as input, and a free field has better responses."""
+    is_one_word = types(responses) == {str} and len(responses) == 1 and not responses & inputs.inputs(WRITE_OPS)
     others = (each.answers(READ_OPS) for each in sample.free())
-    return is_one_word and any(each > answers or tuple in types(each) for each in others)
+    return is_one_word and any(each > responses or tuple in types(each) for each in others)
 
 
 def guess_answers_in_inputs(glance: FilePreview) -> bool:
-    """Mirrors `answers_in_inputs`: `read in=5` may have its answer there. A bank's reads may list accounts."""
+    """Mirrors `answers_in_inputs`: in `read in=5`, 5 may be the response. A bank's reads may list accounts."""
     if glance.format != "paired" or not glance.read_inputs:
         return False
     are_accounts = "transfer" in glance.kinds and all(len(each) == 1 for each in glance.read_inputs.values())
@@ -91,21 +95,21 @@ def guess_answers_in_inputs(glance: FilePreview) -> bool:
 
 
 def answers_of_cas(sample: Sample) -> None:
-    """`cas old=1 new=2 value=true`: `value` has the answer, since it has none of the inputs of a cas."""
+    """`cas old=1 new=2 value=true`: `value` holds the response, since it holds neither input of the cas."""
     draft = sample.draft
     held = sample.having("expected").inputs() | sample.having("new").inputs() | sample.having("value").inputs(WRITE_OPS)
-    lack_answers = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
+    lacks_responses = sample.having("new") and not sample.having("output", "swapped").answers({"cas"})
     if draft.invocations:
         return
     for name in draft.having("value"):
-        said = set() if name in draft.having("expected", "new") else sample.field(name).answers({"cas"})
-        are_words = lack_answers and len(said) <= FEW and types(said) == {str} and said.isdisjoint(held)
-        if said and (said <= {False, True} or are_words):
+        values = set() if name in draft.having("expected", "new") else sample.field(name).answers({"cas"})
+        are_words = lacks_responses and len(values) <= FEW and types(values) == {str} and values.isdisjoint(held)
+        if values and (values <= {False, True} or are_words):
             draft.give("swapped", name)
 
 
 def unnamed_inputs(sample: Sample) -> None:
-    """`write blob=5`, with no other input. A field is left out if another one shows all its signs, and more."""
+    """`write blob=5`, with no other input. A field is dropped if another has a strict superset of its signs."""
     lacking = {kind for kind in WRITE_OPS & sample.present if not sample.having("input", "value").inputs({kind})}
     fields = [*sample.free(), *map(sample.field, sample.draft.having("new"))] if lacking else []
     signs = {field: found for field in fields if (found := _signs_of_input(sample, field, lacking))}
@@ -117,14 +121,14 @@ def unnamed_inputs(sample: Sample) -> None:
 
 
 def _signs_of_input(sample: Sample, field: Field, writes: set[str]) -> set[str]:
-    """The signs that the field holds the inputs of these writes; none if it cannot."""
+    """Return the signs that the field holds these writes' inputs, or an empty set if it cannot."""
     cells, is_own, read = field.of(writes), field.is_only_of(MUTATING_OPS), elements(sample.read())
     is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
     if None in cells or not is_varied or field.stem in IGNORABLE_FIELDS | {"level"}:
         return set()
-    answering = [sample.having("output", "value")] if read else sample.free()
-    answers = [{*map(str, elements(f.answers(READ_OPS)))} for f in answering if not f.is_circumstance]
-    are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in answers)
+    response_fields = [sample.having("output", "value")] if read else sample.free()
+    responses = [{*map(str, elements(f.answers(READ_OPS)))} for f in response_fields if not f.is_circumstance]
+    are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in responses)
     is_named = field.suggests("id", "index") or head(field.name) != field.stem
     signs = {
         "filled": True,

@@ -1,4 +1,4 @@
-"""The rules for an answer of a change: does it confirm the change, refuse it, or tell a value?"""
+"""Rules for the response to an update, which may be an acknowledgement, a rejection or a value."""
 
 import re
 from collections.abc import Sequence
@@ -14,83 +14,83 @@ from .rules import Meanings, first
 
 
 def meanings_for_change(survey: ResponseIndex, f: str, value: Any) -> Sequence[str]:
-    """The meanings that this answer of a change may have, the likeliest first."""
-    answer = _ChangeAnswer(survey, f, value)
-    if value in (None, ()) or answer.known == "null" or (type(value) is str and value in survey.placeholders):
-        return first(SILENCE_RULES, answer) or ["value" if value is None else "null"]
+    """Return the possible meanings of an update's response, most likely first."""
+    response = _ChangeAnswer(survey, f, value)
+    if value in (None, ()) or response.known == "null" or (type(value) is str and value in survey.placeholders):
+        return first(SILENCE_RULES, response) or ["value" if value is None else "null"]
     if type(value) is bool:
-        return first(TRUTH_RULES, answer) or ["ok" if value else "info"]
+        return first(TRUTH_RULES, response) or ["ok" if value else "info"]
     if type(value) is int:
-        return first(NUMBER_RULES, answer) or ["value"]
+        return first(NUMBER_RULES, response) or ["value"]
     if type(value) is str:
-        return first(TEXT_RULES, answer) or ["info", "ok", answer.refusal]
+        return first(TEXT_RULES, response) or ["info", "ok", response.refusal]
     return ["value"]
 
 
 class _ChangeAnswer(Answer):
     @property
     def refusal(self) -> str:
-        """The meaning of a refusal. A condition that does not hold is an answer, which the model judges."""
+        """The meaning of a rejection. An unmet condition is the result `false`, which the model checks."""
         return "false" if self.kind in TESTING else "fail"
 
     @cached_property
     def others(self) -> list[Any]:
-        """Some other answers of the same operation, which are not empty."""
+        """Up to 50 other non-blank responses to the same operation."""
         return [*islice((each for each in self.said if not is_blank(each) and each != self.value), 50)]
 
     @property
     def others_confirm(self) -> bool:
-        """Whether the operation has another answer for success."""
+        """Whether another response to the operation means success."""
         return any(each is True or known_text(each) == "ok" for each in self.others)
 
     @cached_property
     def numbers(self) -> set[int]:
-        """The numbers that the operation answers."""
+        """The integers that the operation returns."""
         return {each for each in self.said if type(each) is int}
 
 
-def _nil_refuses_a_condition(answer: _ChangeAnswer) -> Meanings:
-    """`SETNX → nil`, where others answer `OK`. Redis refuses like this."""
-    return ["false", "info"] if answer.kind in CONDITIONAL and answer.others_confirm else None
+def _nil_refuses_a_condition(response: _ChangeAnswer) -> Meanings:
+    """`SETNX → nil`, where others return `OK`, is how Redis reports a rejection."""
+    return ["false", "info"] if response.kind in CONDITIONAL and response.others_confirm else None
 
 
-def _nil_for_every_condition(answer: _ChangeAnswer) -> Meanings:
-    """`SETNX → nil`, and never anything else, may be a refusal too if plain writes answer `OK`, or nothing tells."""
-    survey = answer.survey
-    if answer.kind not in CONDITIONAL or answer.others:
+def _nil_for_every_condition(response: _ChangeAnswer) -> Meanings:
+    """`SETNX → nil` as the only response may be a rejection, if plain writes return `OK` or nothing shows success."""
+    survey = response.survey
+    if response.kind not in CONDITIONAL or response.others:
         return None
-    silence = "value" if answer.value is None else "null"
-    said = (each for f in survey.named({"put", "write"}) for each in survey.said[f])
-    if any(each is True or known_text(each) == "ok" for each in said):
+    silence = "value" if response.value is None else "null"
+    write_responses = (each for f in survey.named({"put", "write"}) for each in survey.said[f])
+    if any(each is True or known_text(each) == "ok" for each in write_responses):
         return ["false", silence]
     may_answer = survey.draft.having("ifabsent") and survey.draft.having("output") and not survey.has_outcomes
-    is_seen = not survey.read.isdisjoint(survey.inputs(answer.f))
-    return [silence, "false"] if may_answer and answer.kind == "create" and not is_seen else None
+    is_seen = not survey.read.isdisjoint(survey.inputs(response.f))
+    return [silence, "false"] if may_answer and response.kind == "create" and not is_seen else None
 
 
-def _silent_cas(answer: _ChangeAnswer) -> Meanings:
-    """`cas → null` has swapped if its outcome is ok and no other cas answers true. Else it may mean anything."""
-    if answer.kind != "cas":
+def _silent_cas(response: _ChangeAnswer) -> Meanings:
+    """`cas → null` swapped if its outcome is ok and no other cas returns true. Otherwise it is ambiguous."""
+    if response.kind != "cas":
         return None
-    if answer.survey.draft.having("swapped") and answer.said == {None, True}:  # the recorder leaves out false
+    if response.survey.draft.having("swapped") and response.said == {None, True}:  # the recorder leaves out false
         return ["info", "false"]
-    return ["ok"] if answer.survey.has_outcomes and not answer.others_confirm else ["info", "ok", "false"]
+    return ["ok"] if response.survey.has_outcomes and not response.others_confirm else ["info", "ok", "false"]
 
 
-def _acquire_without_a_grant(answer: _ChangeAnswer) -> Meanings:
-    """`acquire → null` got no lock, where others answer `OK` or a number. Unknown texts may be tokens."""
-    if answer.kind != "acquire":
+def _acquire_without_a_grant(response: _ChangeAnswer) -> Meanings:
+    """`acquire → null` failed, where others return `OK` or a number. Unknown strings may be lock tokens."""
+    if response.kind != "acquire":
         return None
-    if answer.others_confirm or int in types(answer.others):
+    if response.others_confirm or int in types(response.others):
         return ["fail"]
-    has_tokens = any(type(each) is str and not known_text(each) and not is_taken(each) for each in answer.others)
+    has_tokens = any(type(each) is str and not known_text(each) and not is_taken(each) for each in response.others)
     return ["fail", "ok"] if has_tokens else None
 
 
-def _unconfirmed_write(answer: _ChangeAnswer) -> Meanings:
-    """`write → null` was not answered, where others answer `OK` and no field has outcomes."""
-    is_so = answer.kind in ("write", "put") and answer.others_confirm and not answer.survey.has_outcomes
-    return ["info"] if is_so else None
+def _unconfirmed_write(response: _ChangeAnswer) -> Meanings:
+    """`write → null` is indeterminate, where others return `OK` and no field has outcomes."""
+    applies = response.kind in ("write", "put") and response.others_confirm and not response.survey.has_outcomes
+    return ["info"] if applies else None
 
 
 SILENCE_RULES: Final = (
@@ -102,87 +102,87 @@ SILENCE_RULES: Final = (
 )
 
 
-def _put_with_a_version(answer: _ChangeAnswer) -> Meanings:
-    """`put [value, version] → false`. The model `versioned` judges this answer."""
-    return ["value"] if answer.kind == "put" and tuple in types(answer.survey.written) else None
+def _put_with_a_version(response: _ChangeAnswer) -> Meanings:
+    """`put [value, version] → false`. The `versioned` model checks this response."""
+    return ["value"] if response.kind == "put" and tuple in types(response.survey.written) else None
 
 
-def _delete_of_nothing(answer: _ChangeAnswer) -> Meanings:
-    """`delete → false` was done: there was nothing to delete."""
-    return ["ok"] if answer.kind == "delete" else None
+def _delete_of_nothing(response: _ChangeAnswer) -> Meanings:
+    """`delete → false` succeeded: there was nothing to delete."""
+    return ["ok"] if response.kind == "delete" else None
 
 
-def _false_refuses(answer: _ChangeAnswer) -> Meanings:
-    """`acquire → false`, or an enqueue into a full queue. A plain write that answers false may have timed out."""
-    return ["fail"] if not answer.value and answer.kind in REFUSABLE | {"enqueue"} else None
+def _false_refuses(response: _ChangeAnswer) -> Meanings:
+    """`acquire → false`, or an enqueue into a full queue. A plain write that returns false may have timed out."""
+    return ["fail"] if not response.value and response.kind in REFUSABLE | {"enqueue"} else None
 
 
 TRUTH_RULES: Final = (_put_with_a_version, _delete_of_nothing, _false_refuses)
 
 
-def _sum_of_a_counter(answer: _ChangeAnswer) -> Meanings:
-    """`inc → 1` is the new sum. If all answer 0, that may be what Go writes where there is no answer."""
-    survey = answer.survey
-    if not survey.is_sum(answer.f) or answer.kind == "fetch-add":
+def _sum_of_a_counter(response: _ChangeAnswer) -> Meanings:
+    """`inc → 1` is the new total. If all return 0, that may be Go's zero value for a missing response."""
+    survey = response.survey
+    if not survey.is_sum(response.f) or response.kind == "fetch-add":
         return None
     are_all_zero = all(survey.said[each] <= {0, None} for each in filter(survey.is_sum, survey.said))
     return ["value", "null"] if are_all_zero else ["value"]
 
 
-def _error_number(answer: _ChangeAnswer) -> Meanings:
-    """`acquire → 16`, where others answer 0, is EBUSY or a token."""
-    return ["fail", "value"] if answer.value and answer.survey.has_codes(answer.f) else None
+def _error_number(response: _ChangeAnswer) -> Meanings:
+    """`acquire → 16`, where others return 0, is EBUSY or a lock token."""
+    return ["fail", "value"] if response.value and response.survey.has_codes(response.f) else None
 
 
-def _first_version(answer: _ChangeAnswer) -> Meanings:
-    """`create → 1` is the first version, if other writes answer 2 or false. Beside `put-if [1, …]` it may be that."""
-    survey = answer.survey
-    if answer.value != 1 or answer.kind not in ("create", "put-if") or survey.draft.having("tag", "ifmatch"):
+def _first_version(response: _ChangeAnswer) -> Meanings:
+    """`create → 1` is the first version if other writes return 2 or false. With `put-if [1, …]`, it may be."""
+    survey = response.survey
+    if response.value != 1 or response.kind not in ("create", "put-if") or survey.draft.having("tag", "ifmatch"):
         return None
-    said = [each for f in survey.named(("put", "create", "put-if")) for each in survey.said[f]]
-    counts_up = answer.kind == "create" and any(type(each) is int and each > 1 for each in said)
-    if counts_up or any(each is False for each in said):
+    write_responses = [each for f in survey.named(("put", "create", "put-if")) for each in survey.said[f]]
+    counts_up = response.kind == "create" and any(type(each) is int and each > 1 for each in write_responses)
+    if counts_up or any(each is False for each in write_responses):
         return ["value"]
     expected = _expected_tags(survey)
-    may_be_version = int in types(expected) if answer.kind == "create" else 0 in expected
-    return ["true", "value"] if may_be_version and answer.numbers <= {0, 1} else None
+    may_be_version = int in types(expected) if response.kind == "create" else 0 in expected
+    return ["true", "value"] if may_be_version and response.numbers <= {0, 1} else None
 
 
-def _version_zero(answer: _ChangeAnswer) -> Meanings:
+def _version_zero(response: _ChangeAnswer) -> Meanings:
     """`put → 0` and `put → 1`, beside `put-if [1, …]`, are more likely versions than a failure and a success."""
-    is_so = answer.kind == "put" and (answer.value, answer.numbers) == (0, {0, 1})
-    return ["value", "info"] if is_so and int in types(_expected_tags(answer.survey)) else None
+    applies = response.kind == "put" and (response.value, response.numbers) == (0, {0, 1})
+    return ["value", "info"] if applies and int in types(_expected_tags(response.survey)) else None
 
 
 def _expected_tags(survey: ResponseIndex) -> set[Any]:
-    """The tags that stand in the inputs of conditional changes."""
+    """Return the tags in the inputs of conditional updates."""
     pairs = (each for f in survey.named({"put-if"}) for each in survey.inputs(f))
-    found = {each[0] for each in pairs if type(each) is tuple and each}
-    return found.union(*map(survey.inputs, survey.named({"delete-if"})))
+    tags = {each[0] for each in pairs if type(each) is tuple and each}
+    return tags.union(*map(survey.inputs, survey.named({"delete-if"})))
 
 
-def _zero_alone(answer: _ChangeAnswer) -> Meanings:
+def _zero_alone(response: _ChangeAnswer) -> Meanings:
     """`create → 0`, and never another number, is a refusal or the first version."""
-    return ["false", "value"] if answer.kind in CONDITIONAL and answer.numbers == {0} else None
+    return ["false", "value"] if response.kind in CONDITIONAL and response.numbers == {0} else None
 
 
-def _one_or_zero_for_a_condition(answer: _ChangeAnswer) -> Meanings:
+def _one_or_zero_for_a_condition(response: _ChangeAnswer) -> Meanings:
     """`cas → 1` and `cas → 0` are true and false, as the counts of rows in SQL are."""
-    return ["true" if answer.value else "false"] if answer.kind in TESTING and answer.numbers <= {0, 1} else None
+    return ["true" if response.value else "false"] if response.kind in TESTING and response.numbers <= {0, 1} else None
 
 
-def _lower_of_two_codes(answer: _ChangeAnswer) -> Meanings:
-    """`write → 0` beside 1, or -1 beside 0, reports a failure. A delete or an add counts what it has changed."""
-    is_lower = (answer.value, answer.numbers) in ((0, {0, 1}), (-1, {0, -1}))
-    if not is_lower or answer.kind in ("delete", "add", "fetch-add"):
+def _lower_of_two_codes(response: _ChangeAnswer) -> Meanings:
+    """`write → 0` where others return 1, or -1 where others return 0, is a failure. Deletes and adds return counts."""
+    is_lower = (response.value, response.numbers) in ((0, {0, 1}), (-1, {0, -1}))
+    if not is_lower or response.kind in ("delete", "add", "fetch-add"):
         return None
-    return ["fail" if answer.kind in REFUSABLE else "info"]
+    return ["fail" if response.kind in REFUSABLE else "info"]
 
 
-def _zero_for_success_or_refusal(answer: _ChangeAnswer) -> Meanings:
+def _zero_for_success_or_refusal(response: _ChangeAnswer) -> Meanings:
     """`release → 0`, and never another number, is success as in C, or false."""
-    is_so = answer.numbers == {0} and answer.kind in REFUSABLE and not answer.survey.has_outcomes
-    return ["ok", "fail"] if is_so else None
+    applies = response.numbers == {0} and response.kind in REFUSABLE and not response.survey.has_outcomes
+    return ["ok", "fail"] if applies else None
 
 
 NUMBER_RULES: Final = (
@@ -197,62 +197,62 @@ NUMBER_RULES: Final = (
 )
 
 
-def _unmet_condition(answer: _ChangeAnswer) -> Meanings:
+def _unmet_condition(response: _ChangeAnswer) -> Meanings:
     """`create → AlreadyExists`, or memcached's `NOT_STORED`."""
-    is_unmet = answer.value == "NOT_STORED" or re.search(UNMET, answer.value)
-    return [answer.refusal] if answer.kind in CONDITIONAL and is_unmet else None
+    is_unmet = response.value == "NOT_STORED" or re.search(UNMET, response.value)
+    return [response.refusal] if response.kind in CONDITIONAL and is_unmet else None
 
 
-def _missing_key(answer: _ChangeAnswer) -> Meanings:
-    """`delete → not_found` was done, and such a cas was refused. A write may tell of the previous value."""
-    if answer.known != "absent":
+def _missing_key(response: _ChangeAnswer) -> Meanings:
+    """`delete → not_found` succeeded, but such a cas was rejected. For a write, it may describe the old value."""
+    if response.known != "absent":
         return None
-    if answer.kind == "delete":
+    if response.kind == "delete":
         return ["ok"]
-    return [answer.refusal] if answer.kind in REFUSABLE else ["null", "fail"]
+    return [response.refusal] if response.kind in REFUSABLE else ["null", "fail"]
 
 
-def _plain_no(answer: _ChangeAnswer) -> Meanings:
+def _plain_no(response: _ChangeAnswer) -> Meanings:
     """`cas → no` or `mismatch` is a refusal."""
-    is_no = answer.value.lower() in ("no", "n", "false", "mismatch")
-    return [answer.refusal] if is_no and answer.kind in REFUSABLE else None
+    is_no = response.value.lower() in ("no", "n", "false", "mismatch")
+    return [response.refusal] if is_no and response.kind in REFUSABLE else None
 
 
-def _known_word(answer: _ChangeAnswer) -> Meanings:
+def _known_word(response: _ChangeAnswer) -> Meanings:
     """`write → OK`, `rejected` or `timeout`."""
-    return [answer.known] if answer.known else None
+    return [response.known] if response.known else None
 
 
-def _lock_is_taken(answer: _ChangeAnswer) -> Meanings:
-    """`acquire → busy`. `locked` means the opposite if no other answer says that an acquire got the lock."""
-    if answer.kind != "acquire" or not is_taken(answer.value):
+def _lock_is_taken(response: _ChangeAnswer) -> Meanings:
+    """`acquire → busy` failed. `locked` means success if no other response does."""
+    if response.kind != "acquire" or not is_taken(response.value):
         return None
-    has_grants = any(each in (None, True) or known_text(each) == "ok" for each in answer.said)
-    return ["ok" if answer.value.lower() == "locked" and not has_grants else "fail"]
+    has_grants = any(each in (None, True) or known_text(each) == "ok" for each in response.said)
+    return ["ok" if response.value.lower() == "locked" and not has_grants else "fail"]
 
 
-def _text_after_append(answer: _ChangeAnswer) -> Meanings:
-    """`append b → ab` answers the whole text."""
-    value, written = answer.value, answer.survey.written
-    return ["value"] if answer.kind == "append" and any(value[at:] in written for at in range(len(value))) else None
+def _text_after_append(response: _ChangeAnswer) -> Meanings:
+    """`append b → ab` returns the whole string."""
+    value, written = response.value, response.survey.written
+    return ["value"] if response.kind == "append" and any(value[at:] in written for at in range(len(value))) else None
 
 
-def _new_tag(answer: _ChangeAnswer) -> Meanings:
-    """`put → abc`, beside `put-if [abc, content]`, answers the new tag."""
-    survey = answer.survey
-    answers_tags = "put-if" in survey.kinds and not survey.draft.having("ifmatch")
-    return ["value"] if answers_tags and not is_negative(answer.value) else None
+def _new_tag(response: _ChangeAnswer) -> Meanings:
+    """`put → abc`, in a file with `put-if [abc, content]`, returns the new tag."""
+    survey = response.survey
+    returns_tags = "put-if" in survey.kinds and not survey.draft.having("ifmatch")
+    return ["value"] if returns_tags and not is_negative(response.value) else None
 
 
-def _value_or_id(answer: _ChangeAnswer) -> Meanings:
+def _value_or_id(response: _ChangeAnswer) -> Meanings:
     """`write → rev7`. A written value, or one word with a digit, says nothing about the outcome."""
-    value = answer.value
-    return ["value"] if value in answer.survey.written or (re.search(r"\d", value) and " " not in value) else None
+    value = response.value
+    return ["value"] if value in response.survey.written or (re.search(r"\d", value) and " " not in value) else None
 
 
-def _only_word_of_plain_changes(answer: _ChangeAnswer) -> Meanings:
+def _only_word_of_plain_changes(response: _ChangeAnswer) -> Meanings:
     """`write → roger`, for every write that did not fail. A recorder has some word for success."""
-    survey, value = answer.survey, answer.value
+    survey, value = response.survey, response.value
 
     def has_no_other(f: str) -> bool:
         return {each for each in survey.said[f] if known_text(each) not in ("fail", "info")} == {value}
