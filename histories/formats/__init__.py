@@ -1,1 +1,1 @@
-"""The notations that recorded histories come in, a module for each, and how to tell them apart."""
+"""History file formats: detection, parsing and field mapping."""

@@ -1,4 +1,4 @@
-"""Finds the format of a file. The module that reads a format is loaded when it is needed."""
+"""Detects a file's format, and dispatches to its reader. Readers are imported lazily."""
 
 import re
 from contextlib import suppress
@@ -33,7 +33,7 @@ def require_format(name: str) -> None:
 
 
 def plain_history(data: bytes, format: str, options: Options) -> History | None:
-    """The history in a plain file of a known format, unless the options change its field mapping."""
+    """Read a known format natively. Return None if that is not possible, or if the options change its field mapping."""
     from .known_formats import read_natively
 
     is_constant = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
@@ -43,9 +43,9 @@ def plain_history(data: bytes, format: str, options: Options) -> History | None:
 def records_in(
     path: str, data: bytes, format: str, options: Options, *, native: bool = True, constant: bool = True
 ) -> "History | Table":
-    """The records of another recorder. Raises `HistoryError`.
+    """Parse a third-party file into a `Table` of records. Raises `HistoryError`.
 
-    With `constant`, they are a history already if all their fields are known.
+    With `constant`, return a `History` directly if the format's fixed field mapping applies.
     """
     is_constant = constant and all(flag != "fields" for flag, _ in options)
     for_own_model = OWN_MODEL in options
@@ -74,10 +74,10 @@ def records_in(
 
 
 def detect(path: str, data: bytes) -> str:
-    """The name of the format that the beginning of the bytes shows. Raises `HistoryError` if it shows none."""
+    """Detect the format from the start of the data. Raises `HistoryError` if it is not recognized."""
     if archives.is_workbook(data):
         raise HistoryError("spreadsheet workbooks are not supported: save the history sheet as CSV", path)
-    first, text, number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
+    first, text, line_number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
     if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
     if "client" in first and type(first.get("call")) is int:
@@ -87,7 +87,7 @@ def detect(path: str, data: bytes) -> str:
     if is_edn(data):
         if ":valid?" in text and not re.search(r":type[\s,]+:invoke.*\n\s*[#{]", text):
             raise HistoryError(
-                "this is a Jepsen results file, not a history: check its history.edn instead", path, number
+                "this is a Jepsen results file, not a history: check its history.edn instead", path, line_number
             )
         return "jepsen"
     from .jepsen.log import LINE
@@ -99,19 +99,19 @@ def detect(path: str, data: bytes) -> str:
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"
     fields = {name for record in beginning(data) for name, _ in fields_of(record)}
-    if len(fields) <= 2 and text.startswith("{"):  # one large object, or a fault that the reader can name
+    if len(fields) <= 2 and text.startswith("{"):  # one large object, or a syntax error that the reader can report
         fields = {*next(iter(source := Records(path, data)), ())}
         if source.torn:
             raise source.torn
     if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside
-        why = "not a text file: save the history as JSON Lines or CSV"
+        reason = "not a text file: save the history as JSON Lines or CSV"
     elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
-        why = "the table has no header: add one, as in client,op,key,value,start,end"
+        reason = "the table has no header: add one, as in client,op,key,value,start,end"
     elif len(fields) > 2 or any(isinstance(each, dict) for each in first.values()):
         return "records"
     else:
-        why = f"unrecognized history format: write one line per operation, as in {_EXAMPLE}"
-    raise HistoryError(why, path, number)
+        reason = f"unrecognized history format: write one line per operation, as in {_EXAMPLE}"
+    raise HistoryError(reason, path, line_number)
 
 
 def has_operations(path: str, data: bytes) -> bool:
@@ -130,14 +130,14 @@ def has_operations(path: str, data: bytes) -> bool:
 
 
 def first_line(data: bytes) -> tuple[int, bytes, int]:
-    """The number (from 1) and the bytes of the first line that is not blank, and the place after it."""
+    """Return the first non-blank line's number (from 1), its bytes, and the offset after it."""
     begin = len(data) - len(data.lstrip())
     end = data.find(b"\n", begin) + 1 or len(data)
     return data.count(b"\n", 0, begin) + 1, data[begin:end].rstrip(b"\n"), end
 
 
 def first_object(data: bytes) -> dict[str, Any]:
-    """The JSON object in the first line, or the first in the array; an empty one if there is none."""
+    """Return the JSON object on the first line or at the start of an array, or {} if there is none."""
     line = first_line(data)[1]
     with suppress(*UNDECODABLE):
         if not line.startswith(b"["):
@@ -150,5 +150,5 @@ def first_object(data: bytes) -> dict[str, Any]:
 
 
 def is_edn(data: bytes) -> bool:
-    """Whether the bytes begin with a map in EDN. No file of JSON begins like that, and Ruby has arrows."""
+    """Return whether the data starts with an EDN map. JSON never has `{:`, and a Ruby hash has `=>`."""
     return re.match(rb"(?:[\s,\[(]|;[^\n]*\n|\#[\w.]+)*+\{[\s,]*:(?!\w+\s*=>)", data) is not None

@@ -1,4 +1,4 @@
-"""What the errors of clients say: that the item is missing, that no answer came, or nothing that is known."""
+"""Classifies client error messages as a missing item, a lost response, a request that was not served, or unknown."""
 
 import re
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ _MISSING: Final = (
     r"|^(?:err |error )?(?:not found|does not exist|no node|key(?= error))(?: error| exception)?$|^redis nil$"
 )
 _CONTAINER: Final = r"\bno such (?:bucket|table|host)|\b(?:bucket|table|host|route|database|container) (?:not|does)"
-"""A request for a missing bucket is answered 404 too, and tells nothing about the key."""
+"""A missing bucket also returns 404, but that reveals nothing about the key."""
 
 _LOST: Final = (
     r"time(?:d )? ?out|deadline|\b(?:dis|re)?connect(?!ion pool)|\beconn|\bepipe\b|\betimedout\b|broken pipe|\beof\b"
@@ -33,33 +33,35 @@ _LONGEST: Final = 1000
 
 
 def text_of_error(error: Any) -> str:
-    """The text of an error that is an object or a list: its values, as in `NoSuchKey: The key does not exist`."""
+    """Flatten a structured error to text, as in `NoSuchKey: The key does not exist`."""
     return (": ".join(_texts(error)) if isinstance(error, dict | list | tuple) else "") or "error"
 
 
 def is_missing(error: object) -> bool:
-    """Whether the error surely says that the key has no value, as `HTTP Error 404` and `FileNotFoundError` do."""
+    """Return whether the error definitely means that the key is missing, like `HTTP Error 404` or `NoSuchKey`."""
     return _sense(error) == {"missing"}
 
 
 def hints_at_missing(error: object) -> bool:
-    """Whether the error has any words for a missing item, even beside others."""
+    """Return whether the error mentions a missing item, even if it also suggests other causes."""
     return "missing" in _sense(error) or re.search(r"(?i)not.?(?:found|exist)|no.?such|missing", str(error)) is not None
 
 
 def is_lost(error: object) -> bool:
-    """Whether the error surely leaves the outcome open: a timeout, a lost connection, or a server that broke down."""
+    """Return whether the error is known to be indeterminate: a timeout, a lost connection or a server failure."""
     return "lost" in _sense(error) and "missing" not in _sense(error)
 
 
 def is_silent_on_key(error: object) -> bool:
-    """Whether the error surely tells nothing about the key, because the answer was lost or the request turned away."""
+    """Return whether the error reveals nothing about the key, because the response was lost or the request rejected."""
     return bool(_sense(error)) and "missing" not in _sense(error)
 
 
 @lru_cache(4096, typed=True)
 def _sense(error: object) -> frozenset[str]:
-    """All that the error seems to say. A key may be called `timeout`, so quoted names count last, and paths never."""
+    """Return the error's categories. A key may be called `timeout`, so quoted names are a fallback, and paths are
+    ignored.
+    """
     text = str(error)[:_LONGEST] if type(error) in (str, int) else ""
     if not re.search(r"[A-Za-z]{3}|^[45]", text):  # Most values have neither a word nor a status.
         return frozenset()
@@ -97,7 +99,7 @@ def _words(text: str) -> str:
 def _texts(error: Any) -> Iterator[str]:
     if isinstance(error, dict):
         for name, value in error.items():
-            if type(value) is int or value is True:  # these mean nothing without their names
+            if type(value) is int or value is True:  # These are meaningless without the field name.
                 yield str(name) if value is True else f"{name} {value}"
             else:
                 yield from _texts(value)

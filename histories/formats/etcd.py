@@ -1,14 +1,13 @@
-"""The operations that etcd's robustness tests keep: Porcupine's, whose inputs are requests and outputs responses.
+"""Reads the Porcupine operations that etcd's robustness tests record, with requests as inputs and responses as outputs.
 
     {"ClientId": 3, "Call": 5, "Return": 9,
      "Input": {"Type": "txn", "Txn": {"OperationsOnSuccess": [{"Type": "put-operation", "Put": {"Key": "k", …}}]}},
      "Output": {"Txn": {"Failure": false, "Results": [{}]}, "Revision": 7}}
 
-Each becomes a transaction of the keys that it read and wrote. A key holds its value with the revision that wrote it,
-and the store's revision is a register of its own, which each write raises: the first is 2. Nobody knows the revision of
-a write without an answer, unless somebody read what it wrote; so of the store's revision the last known one counts.
-
-Keys that a revoked lease may have taken along are left out.
+Each request becomes a transaction over the keys that it read and wrote. A key holds its value and the revision that
+wrote it. The store's revision is a separate register, which each write increments; the first write creates revision 2.
+A write without a response has an unknown revision unless its value was read, so that register tracks only known
+revisions. Keys that a lease revocation may have deleted are omitted.
 """
 
 from bisect import bisect_left, bisect_right
@@ -35,15 +34,15 @@ REVISION: Final = "the revision"
 NOT_JUDGED: Final = "etcd requests: versions, failed conditions and historical reads are not checked"
 
 HASHED: Final = 20
-"""From how many bytes on only the hash of a value is kept; of what a transaction writes the value is."""
+"""Values of at least this many bytes are recorded only as a hash, except in the writes of a transaction."""
 
 _PUT, _DELETE = "put-operation", "delete-operation"
 
 
 def is_request(record: Mapping[str, Any]) -> bool:
     """Whether the record is an operation of these tests."""
-    given = record.get("Input")
-    return isinstance(given, dict) and {"Type", "Txn", "Range", "LeaseGrant"} <= given.keys()
+    request = record.get("Input")
+    return isinstance(request, dict) and {"Type", "Txn", "Range", "LeaseGrant"} <= request.keys()
 
 
 def read(records: Records) -> History:
@@ -65,19 +64,19 @@ class _Request:
         self.learn(record.get("Output") or {}, record["Return"])
 
     def learn(self, output: Record, returned: int) -> None:
-        """Take this for the answer, which came at this time."""
+        """Record the response, and the time at which it arrived."""
         self.returned, self.found = returned, output.get("Range")
         self.revision: int = max(0, output.get("Revision") or output.get("PersistedRevision") or 0)
-        """The store's revision after the request; 0 where it says none, as of a compaction."""
-        is_lost = output.get("Error") not in (None, "")  # an error that Go could not print is an empty object
-        if output.get("Persisted") or output.get("PartialResponse"):  # it was done, but which branch?
+        """The store's revision after the request, or 0 if it is not reported, as for a compaction."""
+        is_lost = output.get("Error") not in (None, "")  # Go serializes some errors as an empty object.
+        if output.get("Persisted") or output.get("PartialResponse"):  # It was applied, but the branch may be unknown.
             is_lost |= bool(self.conditions) and not output.get("PersistedRevision")
         self.fate = "fail" if output.get("ClientError") else "info" if is_lost else "ok"
         txn = output.get("Txn") or {}
         self.held = self.conditions if txn and not txn.get("Failure") else []
         chosen, results = self.otherwise if txn.get("Failure") else self.then, txn.get("Results") or []
         self.done = [*zip_longest(chosen, results[: len(chosen)])]
-        """The operations of the transaction that were done, each with its result if somebody was told."""
+        """The operations of the executed branch, each with its result, or None if that was not reported."""
         self.seen = [each for found in (self.found, *results) for each in (found or {}).get("KVs") or ()]
         """The keys that the request read, with their values and the revisions that wrote them."""
         self.changed = [
@@ -85,14 +84,14 @@ class _Request:
             for each, result in (self.done if self.fate == "ok" else ())
             if each["Type"] == _PUT or (each["Type"] == _DELETE and (result is None or result.get("Deleted")))
         ]
-        """The keys that it certainly wrote, with their values. Who deletes nothing makes no revision."""
+        """The keys and values that it definitely wrote. Deleting a missing key creates no revision."""
 
 
 class Transactions:
-    """The records of a file as transactions, in the words of the format `paired`."""
+    """Converts etcd requests to transaction records in the `paired` format."""
 
     def __init__(self, records: Records) -> None:
-        """Raises `HistoryError` if others wrote than those whose requests these are."""
+        """Raise `HistoryError` if some revisions were created by clients that are not in the records."""
         self.records = records
         self.requests = requests = [_Request(records, record) for record in records]
         _ask_witnesses(requests)
@@ -102,7 +101,7 @@ class Transactions:
         known = [each for each in requests if each.changed and each.revision]
         self.revisions = sorted({each.revision for each in known})
         self.written = {(key, each.revision): value for each in known for key, value in each.changed}
-        """What was written under a key, by its revision."""
+        """(key, revision) -> the value written."""
         latest = max([1, *(revision for each in requests for revision in (each.revision, *map(_modified, each.seen)))])
         unknown = sum(
             bool(each.given["LeaseRevoke"]) or (each.fate != "ok" and _writes(each.then + each.otherwise))
@@ -131,11 +130,11 @@ class Transactions:
                 }
 
     def _steps(self, request: _Request) -> Iterator[Step]:
-        """What the request did, or may have done if nobody knows."""
+        """Yield the request's reads and writes, including possible ones if its outcome is unknown."""
         if revision := request.revision:
             yield ["r", REVISION, self._last(revision - bool(request.changed))]
-        if (asked := request.given["Range"]) and not asked.get("Revision") and request.found:
-            yield from self._read(asked, request.found)
+        if (range_request := request.given["Range"]) and not range_request.get("Revision") and request.found:
+            yield from self._read(range_request, request.found)
         for each in request.held:
             if not each.get("ExpectedVersion"):
                 expected = each.get("ExpectedRevision")
@@ -152,26 +151,26 @@ class Transactions:
         if request.changed and revision:
             yield ["w", REVISION, revision]
 
-    def _read(self, asked: Record, found: Record) -> Iterator[Step]:
-        """The keys that were found, and those that were not although they would have been."""
-        there = found.get("KVs") or []
-        for each in there:
-            if asked.get("KeysOnly"):
+    def _read(self, range_request: Record, response: Record) -> Iterator[Step]:
+        """Yield a read for each returned key, and a read of null for each absent key that the range covers."""
+        entries = response.get("KVs") or []
+        for each in entries:
+            if range_request.get("KeysOnly"):
                 yield from self._written_by(each["Key"], _modified(each))
             else:
                 yield ["r", each["Key"], self._held(each, _modified(each))]
-        names, begin, end = {each["Key"] for each in there}, asked["Start"], asked.get("End")
-        last = max(names) if asked.get("Limit") and len(there) >= asked["Limit"] else end
+        names, begin, end = {each["Key"] for each in entries}, range_request["Start"], range_request.get("End")
+        last = max(names) if range_request.get("Limit") and len(entries) >= range_request["Limit"] else end
         covered = {key for key in self.keys if begin <= key < last} if end else {begin}
         yield from (["r", key, None] for key in sorted(covered - names))
 
     def _last(self, revision: int) -> int | None:
-        """The last revision up to this one that somebody was told to have made."""
-        place = bisect_right(self.revisions, revision)
-        return self.revisions[place - 1] if place else None
+        """Return the latest revision up to `revision` whose writer is known, or None."""
+        index = bisect_right(self.revisions, revision)
+        return self.revisions[index - 1] if index else None
 
     def _held(self, holder: Record, revision: int) -> list[Any]:
-        """The key's value, with its revision if a response says that a request made this revision."""
+        """Return `[value, revision]`, with None as the revision if its writer is not known."""
         return [_value(holder), revision if self._last(revision) == revision else None]
 
     def _written_by(self, key: str, revision: int) -> list[Step]:
@@ -180,18 +179,20 @@ class Transactions:
 
 
 def _ask_witnesses(requests: list[_Request]) -> None:
-    """Complete the puts without an answer of which somebody read a value that no other put has.
+    """Mark an indeterminate put as successful if its value is unique for the key and was read.
 
-    They were done, at the latest when somebody was first told of that revision or a later one.
+    It completed no later than the first response that reports its revision or a later one.
     """
     puts = Counter(_name(put) for each in requests for put in each.puts)
     read = {_name(found): _modified(found) for each in requests for found in each.seen if found.get("Value")}
     reached = sorted((each.revision, each.returned) for each in requests if each.revision)
     times = [*accumulate((time for _, time in reversed(reached)), min)][::-1]
     for each in requests:
-        made = [read[name] for name in map(_name, each.puts) if read.get(name) and puts[name] == 1]
-        if each.fate == "info" and made:
-            each.learn({"Persisted": True, "PersistedRevision": made[0]}, times[bisect_left(reached, (made[0],))])
+        revisions = [read[name] for name in map(_name, each.puts) if read.get(name) and puts[name] == 1]
+        if each.fate == "info" and revisions:
+            each.learn(
+                {"Persisted": True, "PersistedRevision": revisions[0]}, times[bisect_left(reached, (revisions[0],))]
+            )
 
 
 def _name(holder: Record) -> tuple[str, str]:
@@ -207,7 +208,7 @@ def _writes(operations: list[Record]) -> bool:
 
 
 def _value(holder: Record) -> Any:
-    """The value under a key; of long ones only the hash was kept, which is FNV-1a of 32 bits."""
+    """Return an entry's value. A long value is represented by its 32-bit FNV-1a hash."""
     value = holder.get("Value") or {}
     text = value.get("Value", "")
     if not value.get("Hash") and len(text.encode()) < HASHED:

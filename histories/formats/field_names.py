@@ -82,22 +82,22 @@ NAMES: Final[dict[str, str]] = {
     "initial": "initial initialvalue initialstate initially init initvalue initstate startvalue",
     "id": "id opid operationid operation callid requestid reqid rid correlationid uuid invocationid",
 }
-"""By meaning, the likeliest first. A name with several meanings has the first one that its values fit."""
+"""The field names for each meaning, most likely first. An ambiguous name gets the first meaning that its values fit."""
 
 RANKS: Final = {
     meaning: {name: rank for rank, name in reversed(list(enumerate(names.split())))} for meaning, names in NAMES.items()
 }
-"""By meaning and name, how likely the name has that meaning: the less, the likelier."""
+"""Meaning -> name -> rank. A lower rank is more likely."""
 
 OFFICIAL: Final = words("process client clientid f op operation key value in out input output call return")
-"""Names that win against other names with the same meaning."""
+"""Names that take precedence over other names with the same meaning."""
 
 SPACES: Final = words("table tablename bucket namespace collection keyspace schema")
 NUMBERED_SPACES: Final = words("db database run runid runno trial seed test testname")
-"""Equal keys in two of these are two objects."""
+"""Namespace fields. The same key in two namespaces identifies two objects."""
 
 MACHINES: Final = words("hostname machine machineid pod podname container containerid vm clienthost clientnode")
-"""Equal clients on two of these are two clients."""
+"""Machine fields. The same client id on two machines identifies two clients."""
 
 IGNORABLE_FIELDS: Final = words(
     "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
@@ -119,7 +119,7 @@ THINGS: Final = words("item object obj sent received")
 """Names of values that are also names of keys or times. They hold values only if some operation has none."""
 
 TAGS: Final = words("etag tag generation version versionid revision modrevision rev resourceversion")
-"""Names of the tags that a store gives to objects. They count only beside conditions."""
+"""Names of object version tags. They are used only together with conditional writes."""
 
 LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""
@@ -135,13 +135,13 @@ OF_STATEMENTS: Final = {
     "input": words("bindings binds bind bindvars"),
 }
 OF_SQL: Final = {"rows": words("count changes"), "outcome": words("tag commandtag statusmessage")}
-"""By meaning, further names in logs of statements, and those that have this meaning only beside SQL."""
+"""Additional field names for each meaning in statement logs. `OF_SQL` applies only to SQL logs."""
 
 QUALIFIERS: Final = words("limit offset ifmatch ifnonematch condition")
-"""Fields that change what a statement does, in a way that no step of a transaction has."""
+"""Fields that modify a statement in a way that transaction steps cannot express."""
 
 LONGEST_GROUP: Final = 50
-"""If more operations share a value on average, it marks a phase of a test or a session, and no transaction."""
+"""If more operations than this share a value on average, it identifies a test phase or a session, not a transaction."""
 
 _TRANSACTIONS: Final = words("txn tx trx xid txid txnid xact transaction")
 
@@ -161,7 +161,7 @@ def stem(field: str) -> str:
 
 
 def head(field: str) -> str:
-    """The stem without an ending that only says that the field identifies something: `row` of `row_id`."""
+    """Return the stem without a suffix such as `id` or `name`: `row` for `row_id`."""
     *parts, last = parts_of(field.rpartition(".")[2]) or [""]
     return "".join(parts) if parts and last in ("id", "no", "nr", "num", "number", "name", "idx") else stem(field)
 
@@ -184,19 +184,19 @@ def candidate_meanings(field: str) -> Mapping[str, int]:
     """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
     *outer, name = (normalize_name(part)[0] for part in field.split("."))
     name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
-    found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
+    meanings = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
     first, *rest = parts_of(field.rpartition(".")[2]) or [""]
-    if not found and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
+    if not meanings and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
         return candidate_meanings(
             ".".join((*outer, first, "_".join(rest)))
         )  # a table has `request_key` for `request.key`
-    if not found and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
-        found = {"error": BY_PART}
-    if not found and re.search("(?:status|outcome|code|sqlstate)$", name):
-        found = {"outcome": BY_PART}
-    if not found and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
-        found = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
+    if not meanings and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
+        meanings = {"error": BY_PART}
+    if not meanings and re.search("(?:status|outcome|code|sqlstate)$", name):
+        meanings = {"outcome": BY_PART}
+    if not meanings and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
+        meanings = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
         ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
-        found |= dict.fromkeys(ends, BY_PART)
+        meanings |= dict.fromkeys(ends, BY_PART)
     inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
-    return {inside.get(meaning, meaning): rank for meaning, rank in reversed(found.items())}
+    return {inside.get(meaning, meaning): rank for meaning, rank in reversed(meanings.items())}

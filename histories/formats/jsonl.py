@@ -71,9 +71,9 @@ _decode = msgspec.json.Decoder(_Invoke | _Ok | _Fail | _Info | _Nemesis).decode
 
 
 def read(path: str, data: bytes) -> History:
-    """The history in the file's bytes. A torn last line is left out with a warning.
+    """Parse a history. A truncated last line is skipped with a warning.
 
-    Raises `HistoryError` with path, line and reason.
+    Raises `HistoryError` with the path, line and reason.
     """
     number, line, end = first_line(data)
     source = Source(path, data, number)
@@ -100,7 +100,7 @@ def read(path: str, data: bytes) -> History:
 
 
 def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
-    """The line with the invocation of the operation at this index, or with its `answer`. Raises `HistoryError`."""
+    """Return the line of an operation's invocation, or of its completion if `answer` is true. Raises `HistoryError`."""
     source, invoked = Source(path, data), []
     for line in source.lines(_decode, first_line(data)[0] + 1):
         if isinstance(line, _Invoke):
@@ -112,8 +112,8 @@ def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
 
 def _to_event(line: _Line) -> Event:
     if isinstance(line, _Invoke):
-        number, process, time, f, key, given, node = astuple(line)
-        return Invocation(operation=number, process=process, f=f, key=key, input=given, time=time, node=node)
+        number, process, time, f, key, input_value, node = astuple(line)
+        return Invocation(operation=number, process=process, f=f, key=key, input=input_value, time=time, node=node)
     if isinstance(line, _Ok):
         outcome, (number, process, time, output, error) = _OUTCOMES[type(line)], astuple(line)
         return Completion(operation=number, process=process, outcome=outcome, output=output, time=time, error=error)
@@ -121,7 +121,7 @@ def _to_event(line: _Line) -> Event:
 
 
 def write(history: History) -> bytes:
-    """The history as a file. `read` gives an equal one. Raises `HistoryError` for what is not a value."""
+    """Serialize the history, so that `read` returns an equal one. Raises `HistoryError` for invalid values."""
     return b"".join((to_header(history.warnings, history.initial), *map(to_line, history.events())))
 
 
@@ -135,8 +135,8 @@ def to_line(event: Event) -> bytes:
     """The event as one line, with its newline. Raises `HistoryError` if it holds something that is not a value."""
     if isinstance(event, Invocation):
         key = event.key if type(event.key) in ATOMS else to_value(event.key)
-        given = event.input if type(event.input) in ATOMS else to_value(event.input)
-        line: _Line = _Invoke(event.operation, event.process, event.time, event.f, key, given, event.node)
+        input_value = event.input if type(event.input) in ATOMS else to_value(event.input)
+        line: _Line = _Invoke(event.operation, event.process, event.time, event.f, key, input_value, event.node)
     elif isinstance(event, Completion):
         output = event.output if type(event.output) in ATOMS else to_value(event.output)
         line = _COMPLETIONS[event.outcome](event.operation, event.process, event.time, output, event.error)

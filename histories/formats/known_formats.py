@@ -1,4 +1,7 @@
-"""The constant readings of formats that are known exactly. Native code reads their files if these are plain."""
+"""The fixed field mappings of the known formats, and their native fast path.
+
+A file is *plain* if it uses only the syntax that the native reader supports. Other files are read in Python.
+"""
 
 from array import array
 from collections.abc import Container, Iterable, Sequence
@@ -38,11 +41,11 @@ _FIELDS: Final = {
 _OF_CLIENTS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
-"""Where a text stands in a file: see `Place` in foreign.hpp."""
+"""Bit flags for where a string occurs in the file: see `Place` in foreign.hpp."""
 
 
 def constant(format: str, records: int, unused: Iterable[str] = ()) -> FieldMapping:
-    """The reading of a format that is known exactly."""
+    """Return the fixed field mapping of a known format."""
     fields = {meaning: (name,) for meaning, name in _FIELDS.get(format, _JEPSEN | {"time": "time"}).items()}
     return FieldMapping(format, {**fields, "none": tuple(unused)}, records=records)
 
@@ -52,17 +55,17 @@ def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: boo
     from .mapping.layout import functions_of  # plain files need neither
     from .mapping.operations import operations_of
 
-    shown = constant(table.format, len(table.lines), unused)
-    named = {**shown.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
+    reported_mapping = constant(table.format, len(table.lines), unused)
+    named = {**reported_mapping.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
-    reading = replace(shown, fields=fields, invocations=("invoke",) if "type" in fields else ())
+    reading = replace(reported_mapping, fields=fields, invocations=("invoke",) if "type" in fields else ())
     if for_own_model and table.lines:
         reading = replace(reading, names=dict.fromkeys(functions_of(reading, table), OWN))
-    return (operations_of(reading, table) if table.lines else History()).with_reading(shown)
+    return (operations_of(reading, table) if table.lines else History()).with_reading(reported_mapping)
 
 
 def is_complete(history: History, data: bytes) -> bool:
-    """Whether the constant reading, by which the history was made of these bytes, explains all of them."""
+    """Return whether the fixed mapping that produced `history` explains all of `data`, so no inference is needed."""
     columns, reading = history.columns, history.reading or FieldMapping()
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
         if not all(_are_parts(each, kind) for each in inputs):
@@ -82,7 +85,7 @@ def is_complete(history: History, data: bytes) -> bool:
 
 
 def _has_keys_in_maps(columns: Columns) -> bool:
-    """Whether reads ask with a map, such as `{:key "x"}`. It is a part of the record then, and no value."""
+    """Return whether a read's input is a map such as `{:key "x"}`, which holds record fields rather than a value."""
     inputs = (each for found in _inputs(columns, ("read", "get")).values() for each in found)
     return any(type(each) is tuple and each and not _are_parts(each, "read") for each in inputs)
 
@@ -101,35 +104,37 @@ def _may_have_answers_in_errors(columns: Columns) -> bool:
 
 def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
     """The distinct inputs of the operations of each of these kinds."""
-    found: dict[str, list[Any]] = {}
+    inputs: dict[str, list[Any]] = {}
     for f in distinct(columns.f):
         if (kind := operation(str(columns.values[f]))) in kinds:
             numbers = distinct(take_rows(columns.input, rows_with(columns.f, {f})))
-            found.setdefault(kind, []).extend(map(columns.values.__getitem__, numbers))
-    return found
+            inputs.setdefault(kind, []).extend(map(columns.values.__getitem__, numbers))
+    return inputs
 
 
 def _read_inputs(columns: Columns) -> dict[str, list[Any]]:
     """For each kind of read that has inputs, the distinct ones. Go writes an empty text for none."""
-    found = _inputs(columns, ("read", "get", "dequeue", "pop"))
-    found = {kind: [each for each in inputs if each is not None] for kind, inputs in found.items()}
-    return {kind: inputs for kind, inputs in found.items() if any(each != "" for each in inputs)}
+    by_kind = _inputs(columns, ("read", "get", "dequeue", "pop"))
+    by_kind = {kind: [each for each in inputs if each is not None] for kind, inputs in by_kind.items()}
+    return {kind: inputs for kind, inputs in by_kind.items() if any(each != "" for each in inputs)}
 
 
 def _are_parts(value: Any, kind: str) -> bool:
-    """Whether this is the list of the inputs of a cas or a transfer, and no map of them."""
+    """Return whether the value is a positional argument list for this kind, rather than a map."""
     if type(value) is not tuple or not value or (kind == "cas" and len(value) != 2):
         return False
     return type(value[0]) is not tuple or not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
 
 
 def read_natively(data: bytes, format: str) -> History | None:
-    """The history in a file of this format; None if it is not plain, or if anything in it is wrong."""
+    """Read the file with native code. Return None if it is not plain, has errors or needs inference."""
     if format == "paired" and _begins_with_named_field(data):
         return None
-    found = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
+    native_result = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
     with suppress(*plain.NOT_PLAIN):
-        if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
+        if native_result and (
+            read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(native_result, data, format)
+        ):
             history = read[0].with_reading(read[1])
             return history if is_complete(history, data) else None
     return None
@@ -153,28 +158,33 @@ def _begins_with_named_field(data: bytes) -> bool:
     )
 
 
-def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
-    raw, places, after_unknown, while_open, unconnected, coarse, continued = found
-    columns, others = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
-    placed = [*compress(zip(places, columns.values, strict=False), places)]
-    if not all(isinstance(value, str | None) or place == _NODE for place, value in placed) or "" in columns.functions:
+def _of_lines(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+    raw, usage_flags, after_unknown, while_open, unconnected, coarse, continued = native_result
+    columns, nemesis_lines = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
+    flagged_values = [*compress(zip(usage_flags, columns.values, strict=False), usage_flags)]
+    if (
+        not all(isinstance(value, str | None) or flags == _NODE for flags, value in flagged_values)
+        or "" in columns.functions
+    ):
         return None
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
     warnings = [*split_warnings(after_unknown, while_open), *connect_errors(unconnected)]
     labels = Labels("numbers", unit, clients=_continued(continued))
-    unused = [str(value) for place, value in placed if place & _FIELD]
-    if others:  # the fields of the nemesis do not count
-        unused = [each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(others).count(name)]
+    unused = [str(value) for flags, value in flagged_values if flags & _FIELD]
+    if nemesis_lines:  # the fields of the nemesis do not count
+        unused = [
+            each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(nemesis_lines).count(name)
+        ]
     if format == "paired":
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse)).with_labels(labels)
-        is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
-        return None if is_unanswered else (history, constant(format, len(columns), unused))
+        is_all_pending = columns.outcomes == {2} and unused  # another field may hold the returns
+        return None if is_all_pending else (history, constant(format, len(columns), unused))
     from .jepsen import nemesis, value_conventions
 
-    lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, others)]
-    said = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
-    history = value_conventions.understood(said, (), True).with_labels(labels)
+    lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, nemesis_lines)]
+    raw_history = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
+    history = value_conventions.understood(raw_history, (), True).with_labels(labels)
     return history, constant(format, events + len(lines) + unconnected, unused)
 
 
@@ -185,12 +195,12 @@ def _continued(column: bytes) -> tuple[tuple[int, int], ...]:
 
 
 def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
-    """The name, the value and the time of a line of the nemesis. Raises one of `NOT_PLAIN` if the time is none."""
+    """Return a nemesis line's name, value and time. Raises one of `NOT_PLAIN` if the time is not an integer."""
     return str(line.get("f") or line["type"]), line.get("value"), msgspec.convert(time, int) * unit
 
 
 def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
-    """The columns with times in nanoseconds, and the unit that they had. The first time is the least."""
+    """Convert times to nanoseconds, and also return their original unit. The first time must be the earliest."""
     from .parsers.times import unit_between
 
     unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
@@ -205,45 +215,48 @@ class _NativeJepsen(NamedTuple):
     columns: Any
     after_unknown: Sequence[int]
     while_open: Sequence[int]
-    """The operations that went onto fresh processes for these two reasons, as `split_warnings` takes them."""
+    """The operations that were moved to new processes for these two reasons, in the form of `split_warnings`."""
     stated: Any
-    """For each operation, whether its answer was given as `:output`."""
+    """For each operation, whether its response was in an `:output` field."""
     untold: bytes
-    """The number, the begin and the end of each value that only the reader of EDN can decode."""
+    """(value index, start offset, end offset) for each value that needs the Python EDN parser."""
     other_fields: str
     flags: int
     """1 if all events have times, plus 2 if some have keys."""
     continued: bytes
 
 
-def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
+def _of_jepsen(native_result: Any, data: bytes, format: str) -> tuple[History, FieldMapping] | None:
     from .jepsen import nemesis, value_conventions
     from .parsers import edn, forms
 
-    read = _NativeJepsen(*found)
-    values, places = [*(columns := plain.to_columns(read.columns)).values], array("q", read.untold)
-    texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
-    for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):  # what JSON cannot say
+    read = _NativeJepsen(*native_result)
+    values, spans = [*(columns := plain.to_columns(read.columns)).values], array("q", read.untold)
+    texts = [data[begin:end].decode() for begin, end in zip(spans[1::3], spans[2::3], strict=True)]
+    # These values cannot be expressed in JSON.
+    for number, form in zip(spans[::3], edn.read("", 1, "\n".join(texts)), strict=True):
         values[number] = to_value(forms.value_of(form))
     columns = _tidy(replace(columns, values=values), read.after_unknown)
     has_times, has_keys = read.flags & 1, read.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
         return None
-    places, lines = array("q", read.columns[-2]), []
-    for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
+    spans, lines = array("q", read.columns[-2]), []
+    for begin, end, position in zip(spans[::3], spans[1::3], spans[2::3], strict=True):
         named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
         line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
         lines.append(_fault(line, line.get("time") if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    said = History.from_columns(columns, nemesis.faults(lines), split_warnings(read.after_unknown, read.while_open))
+    raw_history = History.from_columns(
+        columns, nemesis.faults(lines), split_warnings(read.after_unknown, read.while_open)
+    )
     unused = (name.lstrip(":") for name in read.other_fields.split())
     labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(read.continued))
-    history = value_conventions.understood(said, read.stated, bool(has_keys)).with_labels(labels)
+    history = value_conventions.understood(raw_history, read.stated, bool(has_keys)).with_labels(labels)
     return history, constant(format, records, unused)
 
 
 def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
-    """The columns with texts for all nodes and errors, and with valid keys. Raises `HistoryError` if not plain."""
+    """Convert nodes and errors to strings, and normalize keys. Raises `HistoryError` if the file is not plain."""
     if not len(columns) or 0 in distinct(columns.f) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
         raise HistoryError("the native reader does not support unnamed operations or lock holders")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):

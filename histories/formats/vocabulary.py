@@ -1,4 +1,4 @@
-"""Known names of operations, and known words for outcomes and for nothing."""
+"""Known operation names, status tokens, null tokens and database error messages."""
 
 import re
 from collections.abc import Iterable
@@ -11,7 +11,7 @@ from .error_texts import hints_at_missing, is_missing
 
 
 def words(text: str) -> frozenset[str]:
-    """The words of the text."""
+    """Split a space-separated list into a set."""
     return frozenset(text.split())
 
 
@@ -42,10 +42,10 @@ OPERATIONS: Final = {
     "put": "putnowait hset putobject",
     **dict.fromkeys(("append", "drain", "generate", "push", "pop", "take", "insert", "compare-exchange"), ""),
 }
-"""For each operation of our models, other names for it."""
+"""The aliases of each operation kind."""
 
 VAGUE: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
-"""Names that are reads or writes only if the file has no others. Else they may be the work of an administrator."""
+"""Names that are reads or writes only if the file has no others. Otherwise, they may be admin operations."""
 
 _OF_SETS: Final = {
     **dict.fromkeys(words("add sadd insert"), "add"),
@@ -54,7 +54,7 @@ _OF_SETS: Final = {
 }
 
 LONGEST_WORD: Final = 2_000
-"""Only so many characters of a text are searched for known words. A value may have megabytes."""
+"""The number of characters of a string that are searched for known tokens. A value may have megabytes."""
 
 OF_HASHES: Final = words("hget hset hsetnx hdel")
 """The commands of Redis whose object is a field of a key."""
@@ -68,7 +68,7 @@ COMPARING: Final = words("cas compare-exchange")
 CONDITIONAL: Final = words("create put-if delete-if")
 REFUSABLE: Final = CONDITIONAL | words("cas acquire release transfer")
 MUTATING_OPS: Final = WRITE_OPS | COUNTER_OPS | COMPARING | REFUSABLE | {"delete"}
-"""Groups of operations. Reading ones need an answer, writing ones an input; a correct system may refuse some."""
+"""Groups of operation kinds. Reads need a response, writes need an input, and `REFUSABLE` ones may be rejected."""
 
 UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
 _UNITS: Final = {
@@ -85,10 +85,10 @@ INVOKE: Final = words(
 TAKEN: Final = words(
     "busy locked held taken occupied denied notacquired notlocked wouldblock alreadylocked alreadyheld inuse"
 )
-"""Answers to an acquire that did not get the lock."""
+"""Responses to an acquire that did not get the lock."""
 
 UNSPECIFIC: Final = words("error err errored exception fail failed failure false no n")
-"""Words which say that something went wrong, and not what."""
+"""Tokens that report a failure without a cause."""
 
 _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
@@ -121,7 +121,7 @@ UNMET: Final = (
     r"(?i)^(?:HTTP\S* (?:Error )?)?412\b|precondition.?failed|conditional.?check.?failed|condition.?not.?met"
     r"|(?:^|version|tag|generation|revision).?mismatch|(?:already|key|node).?exists|(?:bad|wrong|stale).?version"
 )
-"""The part of an answer which says that the condition of a write did not hold."""
+"""Matches a response that reports an unmet write condition."""
 
 BOUNDARIES: Final = {
     "begin": words("begin start starttransaction begintransaction begintxn txnbegin starttxn begintx"),
@@ -136,19 +136,19 @@ REFUSED: Final = (
 )
 UNSURE: Final = r"(?i)time[d _-]*out|connection|unknown|indeterminate|ambiguous|^info$"
 DUPLICATE: Final = r"(?i)duplicate|unique.?(?:constraint|violation)|already.?exists|\b(?:1062|23505)\b"
-"""The parts of a database's error which say that it did nothing, that nobody knows, and that a key has a row."""
+"""These match database errors that mean, respectively, a definite failure, an unknown outcome and a duplicate key."""
 
 NO_ROWS: Final = (
     r"(?i)\bno (?:rows? (?:in result|(?:was |were )?(?:found|returned))|data found|entity found)|returned no rows"
     r"|NoRows|NoResult|RowNotFound|RecordNotFound|NoDataFound|EmptyResult|matching query does not exist|ORA-01403"
 )
 MAYBE_NO_ROWS: Final = r"(?i)\bno (?:such )?(?:row|record|result|data|match|key)|not.?found|does.?not.?exist|empty"
-"""The errors with which drivers report a result without rows, and the words of other errors that may do so."""
+"""Driver errors that report an empty result, and words in other errors that may do so."""
 
 NOTICE: Final = (
     r"(?is)(?!.*\b(?:error|fatal|panic)\b)\W*(?:(?:sql ?)?warn(?:ing)?\b|(?:notice|note|info|hint|log) ?[:(])"
 )
-"""The beginning of a message that a database sends beside an answer."""
+"""Matches the start of a notice or warning that a database sends along with a result."""
 
 _STATES: Final = r"(?:40001|40P01|25P02|23505|55P03)\b"
 _REACHES: Final = {
@@ -161,9 +161,11 @@ _REACHES: Final = {
     r"|InFailedSqlTransaction|LockNotAvailable|restart transaction|TransactionRetry|TransactionContext Error"
     rf"|(?:^\W*(?:error:? )?|(?:sql.?state|code)\W*){_STATES}|[(\[]{_STATES}[)\]]",
 }
-"""MariaDB's errors that end a transaction; its others, and SQLite's; those of PostgreSQL, CockroachDB and DuckDB.
+"""Error patterns by rollback scope.
 
-The first match counts, because MariaDB's drivers also give the SQLSTATE 40001 for a lock wait timeout.
+`transaction` has MariaDB's errors that end a transaction; `statement` has its other errors and SQLite's; `until the
+end` has PostgreSQL's, CockroachDB's and DuckDB's. The first match wins, because MariaDB's drivers also report SQLSTATE
+40001 for a lock wait timeout.
 """
 
 _COUNT: Final = (
@@ -179,21 +181,21 @@ _GENERIC: Final = words(
 
 
 def parts_of(name: str) -> list[str]:
-    """The words that a name consists of, in small letters."""
-    found = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:LONGEST_WORD]))
-    return [each.lower() for each in found]
+    """Split a name into lowercase words."""
+    parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:LONGEST_WORD]))
+    return [each.lower() for each in parts]
 
 
 @lru_cache(4096)
 def normalize_name(name: str) -> tuple[str, str]:
-    """The name in small letters, without punctuation and namespace, and the unit of time that ended it."""
+    """Return the lowercase name without punctuation, namespace or unit suffix, and that time unit (or "")."""
     parts = parts_of(name.rpartition("/")[2])
     unit = _UNITS.get(parts[-1], "") if len(parts) > 1 else ""
     return "".join(parts[:-1] if unit else parts), unit
 
 
 def stems(text: str) -> tuple[str, str, str]:
-    """The normal name of a constant such as `OpType.READ_OP`: whole, without affixes, and without generic parts."""
+    """Normalize a name such as `OpType.READ_OP` in three ways: whole, without affixes, and without generic parts."""
     text = text[:LONGEST_WORD]
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
     text = constant[1] if constant else text.replace("/", "")
@@ -203,37 +205,40 @@ def stems(text: str) -> tuple[str, str, str]:
 
 @lru_cache(4096)
 def operation(f: str) -> str:
-    """The name that models have for the operation, such as `write` for `SET`. An unknown name stays."""
+    """Return the operation's kind, such as `write` for `SET`. An unknown name is returned unchanged."""
     return f if f in OPERATIONS else next(filter(None, map(_OURS.get, stems(f.rpartition("/")[2]))), f)
 
 
 def set_operations(functions: Iterable[str]) -> dict[str, str]:
-    """The model's name for each operation, if these are of a set with `remove` or `contains`; otherwise nothing."""
+    """Return each operation's kind if they belong to a set with `remove` or `contains`, and otherwise {}."""
     names = {f: next(filter(None, map(_OF_SETS.get, stems(f))), operation(f)) for f in functions}
     kinds = {*names.values()}
     has_changes = "add" in kinds or kinds >= {"remove", "contains"}
     if not has_changes or not kinds <= {"add", "remove", "contains", "read", "get"}:
         return {}
     # Key-value stores also have `insert`, `add` and `delete`.
-    said = {normalize_name(f)[0] for f in names}
-    removes_elements = bool(said & {"srem", "discard"}) or said >= {"add", "remove"}
+    normalized = {normalize_name(f)[0] for f in names}
+    removes_elements = bool(normalized & {"srem", "discard"}) or normalized >= {"add", "remove"}
     return names if "contains" in kinds or removes_elements else {}
 
 
 @lru_cache(4096, typed=True)
 def known_meaning(value: object) -> str | None:
-    """The usual meaning of a word, a truth or an HTTP status (see `reading.MEANINGS`); None if it is not known.
+    """Return the usual meaning of a token, boolean or HTTP status (see `field_mapping.MEANINGS`), or None.
 
-    Any other text that reports a failure, such as `StoreError`, leaves the outcome open.
+    Any other text that reports a failure, such as `StoreError`, is indeterminate.
     """
-    found = _listed_meaning(value)
-    if found or not isinstance(value, str):
-        return found
+    meaning = _listed_meaning(value)
+    if meaning or not isinstance(value, str):
+        return meaning
     return "info" if re.search(FAILURE, f"{_excerpt(value)}, {' '.join(parts_of(value))}") else None
 
 
 def is_known_word(value: object) -> bool:
-    """Whether this is a listed word for a failure, such as `rejected` or `ErrMaybe`. `unknown key` only has one."""
+    """Return whether this is a listed failure token, such as `rejected` or `ErrMaybe`.
+
+    `unknown key` only contains one.
+    """
     meaning = _listed_meaning(value)
     if meaning == "info" and isinstance(value, str):
         return any(map(_MEANINGS.get, stems(value)[:2]))
@@ -265,25 +270,25 @@ def _listed_meaning(value: object) -> str | None:
     if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
-    head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # in `failed: why`, all depends on why
+    head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # In `failed: reason`, only the reason matters.
     name, *shorter = stems(value)
-    shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is no refusal
-    found = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
-    return next(found, None)
+    shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is not a rejection.
+    meanings = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
+    return next(meanings, None)
 
 
 @lru_cache(4096)
 def rollback_scope(error: str) -> str | None:
-    """What a database's error undoes; None if the message is not known.
+    """Return how much a database error rolls back, or None if the message is not known.
 
-    That is the `statement`, or the `transaction`. PostgreSQL also refuses all statements `until the end` of it.
+    The scope is the `statement` or the `transaction`. PostgreSQL also rejects all statements `until the end` of it.
     """
     return next((reach for reach, form in _REACHES.items() if re.search(form, error, re.IGNORECASE)), None)
 
 
 @lru_cache(4096)
 def count_in(text: str) -> int | None:
-    """The number of rows in an answer such as `UPDATE 2`, `(0 rows)` or `Empty set`; None for any other text."""
+    """Return the row count in a response such as `UPDATE 2`, `(0 rows)` or `Empty set`, or None for other text."""
     found = re.fullmatch(_COUNT, text.strip())
     return int(found[1] or found[2] or 0) if found else None
 

@@ -1,1 +1,1 @@
-"""Parts of histories as people paste them, each in a known notation. They are rewritten as records."""
+"""Converts history excerpts, such as those pasted into bug reports, to records."""

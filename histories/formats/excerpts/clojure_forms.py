@@ -1,4 +1,4 @@
-"""A history inside Clojure code, as in `(def h (h/history [{:type :invoke …} …]))`, or in a fence of Markdown."""
+"""Extracts a history from a Markdown code block or Clojure code, as in `(def h (h/history [{:type :invoke …}]))`."""
 
 import re
 from collections.abc import Iterator
@@ -15,28 +15,28 @@ _OPERATION: Final = re.compile(r"\{(?=[\s,]*:)(?:[^{}]|\{[^{}]*\})*?:type[\s,]+:
 
 
 def records(path: str, text: str) -> Excerpt | None:
-    """The maps of the operations, each on its line; None if there are none. Raises `HistoryError` for two histories."""
+    """Extract the operation maps, preserving line numbers, or return None. Raises `HistoryError` for two histories."""
     blocks = [each.span(1) for each in _FENCED.finditer(text)] or [(0, len(text))]
-    found = [each for block in blocks for each in _operations(text, *block)]
-    if not found:
+    spans = [each for block in blocks for each in _operations(text, *block)]
+    if not spans:
         return None
-    for around, begin, _ in found:
-        if around != found[0][0]:
+    for list_start, begin, _ in spans:
+        if list_start != spans[0][0]:
             line = text.count("\n", 0, begin) + 1
             raise HistoryError("a second list of operations begins here: save each history in its own file", path, line)
-    first, last = found[0][0] + 1, found[-1][2]
+    first, last = spans[0][0] + 1, spans[-1][2]
     after = _REST_OF_LIST.match(text, last)
     require_whole(path, text[first : after.end() if after else last], text.count("\n", 0, first) + 1)
-    ends = [0, *(end for _, _, end in found)]
+    ends = [0, *(end for _, _, end in spans)]
     parts = (
         "\n" * text.count("\n", previous, begin) + text[begin:end]
-        for previous, (_, begin, end) in zip(ends, found, strict=False)
+        for previous, (_, begin, end) in zip(ends, spans, strict=False)
     )
     return Excerpt(" ".join(parts).encode())
 
 
 def _operations(text: str, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
-    """For each outermost map that is an operation: where the list around it begins, and its own beginning and end."""
+    """Yield (start of the enclosing list, start, end) for each outermost map that is an operation."""
     opened = [begin - 1]
     for token in _TOKENS.finditer(text, begin, end):
         if token[0] in "([{":
@@ -47,4 +47,4 @@ def _operations(text: str, begin: int, end: int) -> Iterator[tuple[int, int, int
             if not is_inner and _OPERATION.match(text, start, token.end()) and not text.endswith("#_", 0, start):
                 yield opened[-1], start, token.end()
     for start in (each for each in opened[1:] if _OPERATION.match(text, each, end)):
-        yield opened[opened.index(start) - 1], start, end  # it is cut off, which the reader will say
+        yield opened[opened.index(start) - 1], start, end  # The map is truncated, which the reader will report.

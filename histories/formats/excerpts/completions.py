@@ -1,7 +1,7 @@
-"""Jepsen's operations without their invocations.
+"""Reads Jepsen histories that contain only completions.
 
-A process has one operation open at a time, so each was invoked after the one before it had completed. Nothing later is
-known of its call. With the earliest calls, a history is invalid only if it is so with any calls.
+A process runs one operation at a time, so each was invoked after its predecessor completed. We assume this earliest
+possible invocation time: if the history is invalid even then, it is invalid for any invocation times.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -27,14 +27,14 @@ _NO_ORDER: Final = "the file has no invocations, indexes or times, so only the o
 
 
 def event_of(form: edn.Form) -> Event:
-    """The fields of a map, as JSON has them; none if the form is no map."""
+    """Convert an EDN map to a dictionary of plain values. Return {} if the form is not a map."""
     while isinstance(form, edn.Tagged):
         form = form.form
     return {value_of(name): value_of(held) for name, held in form.items()} if isinstance(form, dict) else {}
 
 
 def events_in(path: str, data: bytes) -> list[Event] | None:
-    """The events of a file that has only completions of single operations; None for any other file."""
+    """Return the events if the file has only completions of non-transactional operations, and otherwise None."""
     if b"invoke" in data:
         return None
     try:
@@ -50,7 +50,7 @@ def events_in(path: str, data: bytes) -> list[Event] | None:
 
 
 def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> History:
-    """The history of the completions. `read` reads events in JSON. Raises `HistoryError`."""
+    """Build a history from completions. `read` parses events in JSON Lines. Raises `HistoryError`."""
     if (order := order_of(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
         return history.with_warnings((_NO_CALLS, *history.warnings))
@@ -72,17 +72,20 @@ def order_of(events: Sequence[Event]) -> str | None:
 
 
 def with_invocations(events: Sequence[Event], order: str, calls: Mapping[int, int] = {}) -> list[Event]:
-    """The completions and their invocations in the order of that field. `calls` has those that are known, by place."""
+    """Add an invocation for each completion, and sort the events by the field `order`.
+
+    `calls` maps indices in `events` to invocation positions, where these are known.
+    """
     timeline: list[tuple[tuple[float, int], Event]] = []
-    free: dict[Any, float] = {}
+    last_completion: dict[Any, float] = {}
     invocations = [*invocations_of(events)]
-    for place in sorted(range(len(events)), key=lambda place: events[place][order]):
-        event = events[place]
-        earliest = free.get(event["process"], -float("inf"))
-        timeline += [((max(calls.get(place, earliest), earliest), 1), invocations[place]), ((event[order], 0), event)]
-        free[event["process"]] = event[order]
+    for index in sorted(range(len(events)), key=lambda index: events[index][order]):
+        event = events[index]
+        earliest = last_completion.get(event["process"], -float("inf"))
+        timeline += [((max(calls.get(index, earliest), earliest), 1), invocations[index]), ((event[order], 0), event)]
+        last_completion[event["process"]] = event[order]
     return [
-        {name: held for name, held in event.items() if name not in ("index", "time")}
+        {name: value for name, value in event.items() if name not in ("index", "time")}
         for _, event in sorted(timeline, key=lambda each: each[0])
     ]
 
@@ -93,7 +96,10 @@ def as_lines(events: Iterable[Event]) -> bytes:
 
 
 def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
-    """The invocation of each completion, without what reads found. Values are `[key value]` if all can be."""
+    """Yield each completion's invocation, without read results.
+
+    Values are taken as `[key value]` if all of them fit.
+    """
     values: list[tuple[str, Any]] = [(operation(str(each.get("f"))), each.get("value")) for each in events]
     are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)
     for event, (f, value) in zip(events, values, strict=True):

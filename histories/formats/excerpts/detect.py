@@ -1,4 +1,4 @@
-"""Recognizes an excerpt by the marks of its notation."""
+"""Detects the notation of an excerpt."""
 
 import re
 from typing import Final
@@ -8,7 +8,7 @@ from splitbrain.support.loading import resolve
 from .excerpt import Excerpt
 
 SIZE: Final = 1 << 16
-"""In how many bytes at the beginning the marks must stand."""
+"""The number of leading bytes to search."""
 
 _NOTATIONS: Final = (
     (b"<", rb"(?i)\A\s*<(?:!doctype html|html)", ".porcupine_pages:records"),
@@ -19,14 +19,14 @@ _NOTATIONS: Final = (
         ".clojure_forms:records",
     ),
 )
-"""For each notation: bytes that are quick to look for, its marks, and the function that rewrites it."""
+"""For each notation: a substring for a fast first test, a pattern, and the converter function."""
 
 
 def unwrapped(path: str, data: bytes) -> Excerpt:
-    """The records of an excerpt; other bytes as they are. Raises `HistoryError`."""
-    begin = data[:SIZE]
-    for sign, marks, home in _NOTATIONS:
-        if sign in begin and re.search(marks, begin):
-            found: Excerpt | None = resolve(home, __package__)(path, data.decode(errors="replace"))
-            return found or Excerpt(data)
+    """Convert an excerpt to records. Other data is passed through unchanged. Raises `HistoryError`."""
+    head = data[:SIZE]
+    for substring, pattern, converter in _NOTATIONS:
+        if substring in head and re.search(pattern, head):
+            excerpt: Excerpt | None = resolve(converter, __package__)(path, data.decode(errors="replace"))
+            return excerpt or Excerpt(data)
     return Excerpt(data)

@@ -1,8 +1,8 @@
-"""Elle's explanation of a cycle: `Let:`, a line `T1 = {…}` for each transaction, and the reasons after `Then:`.
+"""Reads Elle's explanation of a cycle: `Let:`, a line `T1 = {…}` per transaction, and the reasons after `Then:`.
 
-The transactions are judged anew. Of the reasons, only facts are taken that the maps lack: the indexes of invocations,
-and the order of appends, for which a reader stands in. A value read from other transactions gets a writer of unknown
-outcome, which constrains nothing. The rest of the history is missing, so an excerpt can be invalid, but never valid.
+The transactions are checked again. The reasons supply only facts that the maps lack: invocation indexes, and the order
+of appends, which is encoded as a synthetic read. A value whose writer is not in the excerpt gets an indeterminate
+writer, which adds no constraint. The rest of the history is missing, so an excerpt can be invalid, but never valid.
 """
 
 import re
@@ -30,24 +30,28 @@ def records(path: str, text: str) -> Excerpt:
     calls: dict[int, int] = {}
     line = 1
     for cycle in text.split("Let:"):
-        places = {}
-        for found in _TRANSACTION.finditer(cycle):
-            event = _transaction(path, line + cycle.count("\n", 0, found.end()), cycle[found.end() :])
+        index_by_name = {}
+        for match in _TRANSACTION.finditer(cycle):
+            event = _transaction(path, line + cycle.count("\n", 0, match.end()), cycle[match.end() :])
             events += [event] * (event not in events)
-            places[found[1]] = events.index(event)
-        calls |= {places[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in places}
+            index_by_name[match[1]] = events.index(event)
+        calls |= {
+            index_by_name[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in index_by_name
+        }
         line += cycle.count("\n")
     indexes = [each["index"] for each in events if "index" in each]
     if len({*indexes}) < len(indexes):
         raise HistoryError("two transactions have the same index: save each history's cycles in a separate file", path)
     steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
     numbered = enumerate(steps, 1 + max(each["process"] for each in events))
-    others = [{"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered]
+    synthetic = [
+        {"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered
+    ]
     if order := order_of(events):
-        whole = [*invocations_of(others), *with_invocations(events, order, calls), *others]
+        all_events = [*invocations_of(synthetic), *with_invocations(events, order, calls), *synthetic]
     else:
-        whole = others + events
-    return Excerpt(as_lines(whole), _WARNING.format(len(events)), _UNJUDGED)
+        all_events = synthetic + events
+    return Excerpt(as_lines(all_events), _WARNING.format(len(events)), _UNJUDGED)
 
 
 def _transaction(path: str, line: int, text: str) -> Event:
@@ -73,7 +77,7 @@ def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
 
 
 def _final_reads(events: Sequence[Event], text: str) -> Iterator[tuple[object, ...]]:
-    """A read of each list whose last appends are in an order that only the reasons tell, if they tell all of it."""
+    """Yield a synthetic read of each list for which the reasons determine the order of all unread appends."""
     stated = [[value_of(edn.first("", 1, part)[0]) for part in each] for each in _APPENDED.findall(text)]
     for key in dict.fromkeys(key for _, _, key in stated):
         found = (value for each in events for f, on, value in each["value"] if (f, on) == ("r", key) and value)

@@ -1,4 +1,4 @@
-"""What all notations of excerpts share: the records that are taken from one, and the dots that shorten it."""
+"""The result of converting an excerpt, and a check for ellipses."""
 
 import re
 from typing import Final
@@ -11,7 +11,7 @@ _TOKENS: Final = re.compile(r""""(?:[^"\\]|\\.)*"|;.*|(\.\.+|…)""")
 
 
 class Excerpt(Struct, frozen=True):
-    """The records in a text, and a `warning` that says how they were made. `unjudged` is as in a `Source`."""
+    """The records extracted from a text, and a `warning` that says how. See `Source` for `unjudged`."""
 
     records: bytes
     warning: str = ""
@@ -19,7 +19,7 @@ class Excerpt(Struct, frozen=True):
 
 
 def require_whole(path: str, text: str, line: int = 1) -> None:
-    """Raises `HistoryError` if dots outside of strings and comments show that somebody shortened this EDN."""
+    """Raise `HistoryError` if the EDN text has an ellipsis outside strings and comments."""
     for token in _TOKENS.finditer(text):
         if token[1]:
             why = f"`{token[1]}` marks omitted data: provide the complete history"

@@ -34,7 +34,7 @@ class _Partition(Struct, rename="pascal"):
 
 
 def records(path: str, text: str) -> Excerpt:
-    """A record in JSON for each operation. Raises `HistoryError` for any other page, or another notation."""
+    """Convert each operation to a JSON record. Raises `HistoryError` for any other page or notation."""
     partitions = _partitions(path, text)
     calls = [(number, each, *_call(path, each)) for number, one in enumerate(partitions) for each in one.history]
     reads = [arguments for _, _, f, arguments, _ in calls if operation(f) in READ_OPS]
@@ -42,9 +42,9 @@ def records(path: str, text: str) -> Excerpt:
     are_keyed = (bool(reads) or any(each[1:] for each in puts)) and all(arguments for *_, arguments, _ in calls)
     has_versions = any(each[1 + are_keyed :] for each in puts) or any(_is_versioned(*each[2:]) for each in calls)
     lines = []
-    for number, each, f, arguments, answers in calls:
+    for number, each, f, arguments, results in calls:
         key = arguments.pop(0) if are_keyed else number if partitions[1:] else None
-        parts = _with_version(f, arguments, answers) if has_versions else _plain(f, arguments, answers)
+        parts = _with_version(f, arguments, results) if has_versions else _plain(f, arguments, results)
         if parts is None:
             raise _unknown(path, each)
         record = {"client": each.client_id, "op": f, "key": key, **parts}
@@ -66,15 +66,15 @@ def _partitions(path: str, text: str) -> list[_Partition]:
     return partitions
 
 
-def _call(path: str, one: _Operation) -> tuple[str, list[Any], list[Any]]:
-    """The name, the arguments and the answers in a description."""
-    if found := _CALL.fullmatch(one.description):
-        f, *texts = found.groups("")
+def _call(path: str, entry: _Operation) -> tuple[str, list[Any], list[Any]]:
+    """Parse a description into the operation's name, arguments and results."""
+    if match := _CALL.fullmatch(entry.description):
+        f, *texts = match.groups("")
         texts[1] = texts[1][1:-1] if texts[1].startswith("(") and texts[1].endswith(")") else texts[1]
         if not any(_PART.sub("", text).strip() for text in texts):
-            arguments, answers = ([*map(_value, _PART.findall(text))] for text in texts)
-            return f, arguments, answers
-    raise _unknown(path, one)
+            arguments, results = ([*map(_value, _PART.findall(text))] for text in texts)
+            return f, arguments, results
+    raise _unknown(path, entry)
 
 
 def _unknown(path: str, one: _Operation) -> HistoryError:
@@ -82,31 +82,31 @@ def _unknown(path: str, one: _Operation) -> HistoryError:
     return HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
 
 
-def _plain(f: str, arguments: list[Any], answers: list[Any]) -> dict[str, Any] | None:
-    """The input and the output. A get may answer its error or `OK` after its value; None if it answers more."""
-    if operation(f) != "get" or not answers[1:]:
-        return {"in": _one(arguments), "out": _one(answers)}
-    if len(answers) == 2 and isinstance(answers[1], str) and (meant := known_meaning(answers[1])):
-        return {"in": _one(arguments), "out": answers[0] if meant in ("ok", "null") else answers[1]}
+def _plain(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
+    """Return the input and output fields. A get may return a status after its value; anything more gives None."""
+    if operation(f) != "get" or not results[1:]:
+        return {"in": _one(arguments), "out": _one(results)}
+    if len(results) == 2 and isinstance(results[1], str) and (meaning := known_meaning(results[1])):
+        return {"in": _one(arguments), "out": results[0] if meaning in ("ok", "null") else results[1]}
     return None
 
 
-def _is_versioned(f: str, arguments: list[Any], answers: list[Any]) -> bool:
-    return operation(f) == "get" and len(answers) > 1 and _version(answers[1]) is not None
+def _is_versioned(f: str, arguments: list[Any], results: list[Any]) -> bool:
+    return operation(f) == "get" and len(results) > 1 and _version(results[1]) is not None
 
 
-def _with_version(f: str, arguments: list[Any], answers: list[Any]) -> dict[str, Any] | None:
-    """The input and the output as the model `versioned` has them; None if the operation does not fit it."""
-    said = answers[-1] if answers else None
-    meant = "fail" if said is False else known_meaning(said)
-    if operation(f) == "put" and len(arguments) == 2 and len(answers) <= 1 and _version(arguments[1]) is not None:
-        answer = {"ok": True, "fail": False, "absent": False, "info": "maybe"}.get(meant or "", said)
-        return {"in": [arguments[0], _version(arguments[1])], "out": answer}
-    if arguments or not _is_versioned(f, arguments, answers) or answers[3:]:
+def _with_version(f: str, arguments: list[Any], results: list[Any]) -> dict[str, Any] | None:
+    """Return the input and output fields for the `versioned` model, or None if the operation does not fit it."""
+    status = results[-1] if results else None
+    meaning = "fail" if status is False else known_meaning(status)
+    if operation(f) == "put" and len(arguments) == 2 and len(results) <= 1 and _version(arguments[1]) is not None:
+        output = {"ok": True, "fail": False, "absent": False, "info": "maybe"}.get(meaning or "", status)
+        return {"in": [arguments[0], _version(arguments[1])], "out": output}
+    if arguments or not _is_versioned(f, arguments, results) or results[3:]:
         return None
-    if len(answers) == 3 and meant not in ("ok", "null"):
-        return {"in": None, "out": [None, 0] if meant == "absent" else said}
-    return {"in": None, "out": [answers[0], _version(answers[1])]}
+    if len(results) == 3 and meaning not in ("ok", "null"):
+        return {"in": None, "out": [None, 0] if meaning == "absent" else status}
+    return {"in": None, "out": [results[0], _version(results[1])]}
 
 
 def _version(value: Any) -> int | None:

@@ -1,7 +1,7 @@
-"""The format `jepsen`: a history.edn, as Jepsen, Knossos and Elle read and write it (see docs/reference/histories.md).
+"""The `jepsen` format: history.edn, as used by Jepsen, Knossos and Elle (see docs/reference/histories.md).
 
-Jepsen's tools pass over our own fields: `:key` and `:node`; `:outcome` and `:output`, where `:type` and `:value` say
-something else; and the fields of a `NemesisEvent`.
+We add fields that Jepsen's tools ignore: `:key` and `:node`; `:outcome` and `:output`, where they differ from `:type`
+and `:value`; and the fields of a `NemesisEvent`.
 """
 
 import re
@@ -29,17 +29,17 @@ _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
 def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: bool = False) -> History | Table:
-    """The history by the constant reading; the records if that does not explain them. Raises `HistoryError`."""
+    """Return the history under the fixed mapping, or a `Table` if it needs inference. Raises `HistoryError`."""
     source = Source(path, data)
     maps = [*in_time(_maps(source))]
-    own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
-    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _USED]
-    if is_constant and all(map(_is_op, own)):
+    client_maps = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
+    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(client_maps)) if name not in _USED]
+    if is_constant and all(map(_is_op, client_maps)):
         try:
             table = Table(source, (record_of(each) for source.number, each in maps), "jepsen")
-            found = history_of(table, unused, for_own_model=for_own_model)
-            if not unused if for_own_model else is_complete(found, data):
-                return found
+            history = history_of(table, unused, for_own_model=for_own_model)
+            if not unused if for_own_model else is_complete(history, data):
+                return history
         except HistoryError as error:
             if not unused:
                 raise (error if error.path else source.blame(error.reason)) from None
@@ -47,7 +47,7 @@ def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: boo
 
 
 def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Each map in the file, with its line. A torn last one is left out."""
+    """Yield each map with its line number. A truncated last line is skipped with a warning."""
     try:
         for number, form in edn.elements(source.path, text := source.text()):
             while isinstance(form, edn.Tagged):
@@ -57,7 +57,7 @@ def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
             yield number, form
     except edn.CutOffError as error:
         if error.begun <= text.rstrip().count("\n"):
-            raise  # not the last line is torn but an earlier one, and all that follows seems to be part of it
+            raise  # The unclosed form starts on an earlier line, and has swallowed the rest of the file.
         source.torn = error
         source.warnings.append(f"the file is truncated at line {error.line}, and the rest was ignored: {error.reason}")
 
@@ -69,18 +69,17 @@ def _is_op(fields: dict[str, Any]) -> bool:
 
 
 def _with_names(form: edn.Form) -> Any:
-    """The form as JSON would have it: maps stay maps, and keywords become texts."""
+    """Convert an EDN form to JSON-like data: maps stay maps, and keywords become strings."""
     if isinstance(form, dict):
         return {value_of(name): _with_names(held) for name, held in form.items()}
     return value_of(form)
 
 
 def write(history: History) -> bytes:
-    """The history as a history.edn. `read` gives an equal one, but for warnings.
+    """Serialize the history as history.edn. `read` returns an equal history, except for warnings.
 
-    Values do not hold the key, which is a field of its own: Knossos and Elle, which know no such field, check one key
-    at a time. A compare-and-set that answered false is a `:fail`, as Jepsen has it. Raises `HistoryError` for what
-    cannot be written.
+    The key is a separate field, which Knossos and Elle do not know, so they must check one key at a time. Following
+    Jepsen, a compare-and-set that returned false is a `:fail`. Raises `HistoryError` for values that cannot be written.
     """
     invoked: dict[int, Invocation] = {}
     maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
@@ -98,7 +97,7 @@ def _entry(name: str, value: Any) -> str:
 
 
 def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
-    """The fields of an event's line. Notes what is invoked."""
+    """Return the fields of an event's line, and track pending invocations in `invoked`."""
     if isinstance(event, Invocation):
         invoked[event.operation] = event
         fields = {"type": "invoke", "process": event.process, "f": event.f, "key": event.key, "value": event.input}
@@ -111,14 +110,16 @@ def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
     return fields | {"time": event.time} | {name: each for name, each in optional.items() if each not in (None, ())}
 
 
-def _completed(asked: Invocation, event: Completion) -> dict[str, Any]:
+def _completed(invocation: Invocation, event: Completion) -> dict[str, Any]:
     ok, output = event.outcome == "ok", event.output
-    value = output if ok and asked.f != "cas" and output is not None else asked.input
-    fields = {"type": event.outcome, "process": event.process, "f": asked.f, "key": asked.key, "value": value}
-    if ok and asked.f == "cas" and output is False:
+    value = output if ok and invocation.f != "cas" and output is not None else invocation.input
+    fields = {"type": event.outcome, "process": event.process, "f": invocation.f, "key": invocation.key, "value": value}
+    if ok and invocation.f == "cas" and output is False:
         fields |= {"type": "fail", "outcome": "ok"}
-    if asked.f in ("cas", "read", "get", "txn"):
-        is_implied = output is (True if asked.f == "cas" else value)
+    if invocation.f in ("cas", "read", "get", "txn"):
+        is_implied = output is (True if invocation.f == "cas" else value)
     else:
-        is_implied = output is None and (asked.input is None or asked.f in ("write", "put", "enqueue", "append"))
+        is_implied = output is None and (
+            invocation.input is None or invocation.f in ("write", "put", "enqueue", "append")
+        )
     return fields if (is_implied if ok else output is None) else fields | {"output": output}

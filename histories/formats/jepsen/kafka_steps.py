@@ -6,13 +6,13 @@ from ...column_functions import distinct, rows_with
 from ...columns import Columns
 
 _KAFKA_STEPS: Final = ((("send",), 3), (("poll",), 1), (("poll",), 2))
-"""The name and the length of each."""
+"""The first element and the length of each type of step."""
 
 
 def are_kafka_steps(columns: Columns) -> bool:
-    """Whether these are operations of Jepsen's Kafka workload, with inputs such as `[[:send log 1] [:poll]]`.
+    """Return whether these are Kafka workload operations, with inputs such as `[[:send log 1] [:poll]]`.
 
-    Their values hold no keys and no words.
+    Their values must not be interpreted as keys or status tokens.
     """
     named = {number for number in distinct(columns.f) if columns.values[number] in ("send", "poll", "txn")}
     first = columns.values[columns.input[rows_with(columns.f, named)[0]]] if named else None

@@ -20,46 +20,46 @@ LINE: Final = re.compile(
         :(invoke|ok|fail|info)\s+ :(\S+) (?:\s+(.*))? $""",
     re.VERBOSE,
 )
-"""Who, by number or by name, did what. A name stands before a tab: others are words of somebody's sentence."""
+"""Matches an operation line. A named process must be followed by a tab, so that prose does not match."""
 
 _ALMOST: Final = re.compile(r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\S|\S+\t:(?:invoke|ok|fail|info)\t)")
 _MAY_GO_ON: Final = re.compile(r"[^\s\])}\"]$")
 
 
 def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
-    """The history in the file's bytes. A torn last line is left out with a warning. Raises `HistoryError`."""
+    """Parse a Jepsen log. A truncated last line is skipped with a warning. Raises `HistoryError`."""
     source = Source(path, data)
     *lines, last = source.text().split("\n")
     ops: dict[int, dict[str, Any]] = {}
-    others: list[int] = []
+    skipped_lines: list[int] = []
     try:
         for source.number, line in enumerate(lines, 1):
-            if found := LINE.search(line):
-                ops[source.number] = _op(*found.groups())
+            if match := LINE.search(line):
+                ops[source.number] = _op(*match.groups())
             elif _ALMOST.search(line):
                 raise HistoryError("an operation must have the form `process :type :f value`")
             elif line.strip():
-                others.append(source.number)
-    except HistoryError as error:  # `_op` knows no lines, so that its results can be kept
+                skipped_lines.append(source.number)
+    except HistoryError as error:  # `_op` gets no line number, so that it can be cached.
         raise source.blame(error.reason.replace("line 0", f"line {source.number}")) from None
     with suppress(HistoryError):
-        if (found := LINE.search(last)) and found[5]:
-            ops[len(lines) + 1] = _op(*found.groups())
+        if (match := LINE.search(last)) and match[5]:
+            ops[len(lines) + 1] = _op(*match.groups())
     if last.strip() and len(lines) + 1 not in ops:
         source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
     elif _MAY_GO_ON.search(last):
         source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
     if not ops:
         raise HistoryError("found no operations of the form `process :type :f value`", path)
-    source.warnings += left_out(others)
+    source.warnings += left_out(skipped_lines)
     table = Table(source, (each for source.number, each in ops.items()), "jepsen-log")
     return history_of(table, for_own_model=for_own_model)
 
 
 @lru_cache(1 << 14)  # most lines of a log repeat another
 def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> dict[str, Any]:
-    """After the function stand a value in EDN, and whatever a client threw, as it printed that."""
-    who = name.strip(':"') if name else NEMESIS if process == ":nemesis" else int(process)
+    """Build a record. `text` is an EDN value, optionally followed by the client's error in free form."""
+    client = name.strip(':"') if name else NEMESIS if process == ":nemesis" else int(process)
     try:
         value, rest = edn.first("", 0, text or "")
     except HistoryError:
@@ -70,4 +70,4 @@ def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> 
         with suppress(HistoryError):
             form, rest = edn.first("", 0, error)
             error = error if rest.strip() else text_of(value_of(form))  # a keyword loses its colon
-    return record_of({":process": who, ":type": kind, ":f": f, ":value": value, ":error": error})
+    return record_of({":process": client, ":type": kind, ":f": f, ":value": value, ":error": error})

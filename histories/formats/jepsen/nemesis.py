@@ -14,10 +14,11 @@ ENDS: Final = {"kill": "start restart", "pause": "resume", "partition": "heal", 
 
 
 def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iterator[NemesisEvent]:
-    """Guess from the name, the value and the time of each line which faults began and ended. For people only.
+    """Infer when faults started and stopped from (name, value, time) lines. The result is only for display.
 
-    A fault begins at the line before its action, and ends at the line after the action that ends it. The format
-    `events` has each action only `once`; there, `who` only asks who leads. A value that is an event needs no guess.
+    A fault starts at the line before its action, and stops at the line after the action that ends it. With `once`, as
+    in the `events` format, each action has one line, and `who` (a leader query) is ignored. A value that is already a
+    `NemesisEvent` is used directly.
     """
     units, active, doing = count(), dict[int, str](), None
     for name, value, time in lines:

@@ -1,10 +1,10 @@
-"""The conventions by which Jepsen's tests write the values of their operations.
+"""Interprets the `:value` conventions of Jepsen's tests.
 
-* `[key value]`, where a test has many keys (`jepsen.independent`). An operation without a key belongs to every key.
-  A compare-and-set then has `[key [old new]]`, or `[key old new]`.
-* `[version value]`, of a register whose database counts versions: see the model `versioned-register`.
-* `[[:r key nil] [:w key value]]`, whatever the operation is called: the steps of a transaction.
-* The value of an `ok` is the answer, or the input again where there is none. A compare-and-set that is `ok` has set.
+* `[key value]` in a test with many keys (`jepsen.independent`). An operation without a key applies to every key.
+  A compare-and-set has `[key [old new]]` or `[key old new]`.
+* `[version value]` for a register with versions: see the `versioned-register` model.
+* `[[:r key nil] [:w key value]]`: the steps of a transaction, even if the operation is not called `txn`.
+* An `ok` has the response, or repeats the input if there is none. An `ok` compare-and-set has swapped.
 """
 
 from array import array
@@ -27,17 +27,19 @@ from ..vocabulary import COUNTER_OPS, READ_OPS, REFUSABLE, WRITE_OPS, operation
 from .kafka_steps import are_kafka_steps
 
 MOST: Final = 1_000_000
-"""How many operations may be made of those without a key."""
+"""The most operations that may be created by copying keyless operations to every key."""
 
 _SILENT: Final = (("read", None), ("get", None))
 
 
 def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
-    """The history that is meant by one whose inputs and outputs are still Jepsen's raw `:value`s.
+    """Apply the conventions. Raises `HistoryError`.
 
-    `stated` is true of each operation whose output was in a field of its own, and is taken as it is. `has_keys` says
-    that keys were in a field of their own: then no value holds a key or a version. `names` has the usual names of
-    operations. Raises `HistoryError`.
+    Args:
+        said: A history whose inputs and outputs are still raw `:value`s.
+        stated: For each operation, whether its output came from a separate field and is used unchanged.
+        has_keys: Whether keys came from a separate field. If so, values contain no keys or versions.
+        names: The kind of each operation name.
     """
     if are_kafka_steps(said.columns):
         return said
@@ -53,7 +55,7 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
 
 
 def with_own_keys(said: History) -> History:
-    """For a user's model, all values stay, unless each is `[key value]` and some operation has `[key nil]` only."""
+    """For a custom model, extract keys only if all inputs are `[key value]` and some name always has `[key nil]`."""
     inputs = [*combinations(said.columns, "f", "input")]
     if not all(_is_pair(value) for _, value in inputs):
         return said
@@ -61,50 +63,53 @@ def with_own_keys(said: History) -> History:
     return said.with_columns(_with_keys(said.columns)) if without_input else said
 
 
-def _has_flat_cas(said: Columns) -> bool:
+def _has_flat_cas(columns: Columns) -> bool:
     """Whether each compare-and-set has `[key old new]`, and all other operations `[key value]` or nothing."""
-    comparing = {f for f in said.functions if operation(f) == "cas"}
+    comparing = {f for f in columns.functions if operation(f) == "cas"}
     return bool(comparing) and all(
         _is_keyed_triple(value) if f in comparing else value is None or _is_pair(value)
-        for f, value in combinations(said, "f", "input")
+        for f, value in combinations(columns, "f", "input")
     )
 
 
-def _with_nested_cas(said: Columns) -> Columns:
-    """With `[key [old new]]` in place of `[key old new]`."""
+def _with_nested_cas(columns: Columns) -> Columns:
+    """Rewrite `[key old new]` as `[key [old new]]`."""
 
     def nested(f: str, value: Any) -> Value:
         return (value[0], value[1:]) if operation(f) == "cas" and _is_keyed_triple(value) else value
 
-    return recoded(recoded(said, "input", nested, "f", "input"), "output", nested, "f", "output")
+    return recoded(recoded(columns, "input", nested, "f", "input"), "output", nested, "f", "output")
 
 
-def _have_keys(said: Columns) -> bool:
-    """Whether values are pairs of key and value.
+def _have_keys(columns: Columns) -> bool:
+    """Return whether values are `[key value]` pairs.
 
-    Anybody may write pairs, and a compare-and-set has one anyway. Only where keys are in use do operations that take
-    no input, such as reads, have one: `[key nil]`. Where there are none of these, all must look like keys and values.
+    Pairs alone are no proof, because they can be written as values, and a compare-and-set always has one. But an
+    operation without an input, such as a read, has `[key nil]` only if keys are in use. Without such an operation, all
+    inputs and outputs must look like keyed pairs.
     """
-    simple, shown = True, False
-    for f, value in combinations(said, "f", "input"):
+    all_keyed, has_keyed_read = True, False
+    for f, value in combinations(columns, "f", "input"):
         if not _is_pair(value):
-            simple = False
+            all_keyed = False
         elif operation(f) == "cas" and not _is_couple(value[1]):
             return False
         elif value[1] in (None, (None, None)) and operation(f) not in WRITE_OPS | {"acquire", "release"}:
-            shown = True
+            has_keyed_read = True
         elif type(value[0]) not in (int, str):
-            simple = False
-    return shown or (simple and all(answer is None or _is_pair(answer) for (answer,) in combinations(said, "output")))
+            all_keyed = False
+    return has_keyed_read or (
+        all_keyed and all(output is None or _is_pair(output) for (output,) in combinations(columns, "output"))
+    )
 
 
-def _with_keys(said: Columns) -> Columns:
-    """With the keys taken out of inputs and answers. An operation without a key takes that of its answer."""
+def _with_keys(columns: Columns) -> Columns:
+    """Move keys out of inputs and outputs. An operation without a key takes the key of its output."""
 
     def key(value: Value) -> Value:
         return key_of(value[0]) if _is_pair(value) else None
 
-    keyed = recoded(said, "key", key, "input")
+    keyed = recoded(columns, "key", key, "input")
     if not all(keyed.key):
         keys = {each for (each,) in combinations(keyed, "key")}
         keyed = recoded(keyed, "key", lambda own, v: key(v) if own is None and key(v) in keys else own, "key", "output")
@@ -112,63 +117,68 @@ def _with_keys(said: Columns) -> Columns:
     return recoded(keyed, "input", lambda value: value[1] if _is_pair(value) else value)
 
 
-def _with_versions(said: Columns) -> tuple[Columns, bool]:
-    """With values alone as inputs, if each comes with a version, which a client knows only once it is answered.
+def _with_versions(columns: Columns) -> tuple[Columns, bool]:
+    """Strip the version from inputs of the form `[nil value]`. Return the columns, and whether outputs have versions.
 
-    True where answers tell versions: then a read has answered version and value, and others the version they made.
+    If they do, a read's output is `[version value]`, and an update's output is the version that it created.
     """
-    if not said.functions <= {"read", "write", "cas"} or not any(said.input):
-        return said, False
-    for f, value in combinations(said, "f", "input"):
-        is_versioned = _is_couple(value) and value[0] is None and (f != "cas" or _is_couple(value[1]))  # or from nil
+    if not columns.functions <= {"read", "write", "cas"} or not any(columns.input):
+        return columns, False
+    for f, value in combinations(columns, "f", "input"):
+        # `[nil new]` alone is a cas from nil, not a versioned input.
+        is_versioned = _is_couple(value) and value[0] is None and (f != "cas" or _is_couple(value[1]))
         if value is not None and not is_versioned:
-            return said, False
-    answers = [(f, value) for f, value in combinations(said, "f", "output") if value is not None]
-    if not all(_is_couple(value) and isinstance(value[0], int | None) for _, value in answers):
-        return said, False
-    told = any(f == "read" for f, _ in answers) and any(f != "read" and value[0] is not None for f, value in answers)
-    plain = recoded(said, "output", lambda f, v: v if told and f == "read" else v and v[not told], "f", "output")
-    return recoded(plain, "input", lambda value: value and value[1]), told
+            return columns, False
+    outputs = [(f, value) for f, value in combinations(columns, "f", "output") if value is not None]
+    if not all(_is_couple(value) and isinstance(value[0], int | None) for _, value in outputs):
+        return columns, False
+    has_versions = any(f == "read" for f, _ in outputs) and any(
+        f != "read" and value[0] is not None for f, value in outputs
+    )
+    plain = recoded(
+        columns, "output", lambda f, v: v if has_versions and f == "read" else v and v[not has_versions], "f", "output"
+    )
+    return recoded(plain, "input", lambda value: value and value[1]), has_versions
 
 
-def _with_transactions(said: Columns) -> Columns:
-    """With the usual name for operations that are asked for nothing but steps of transactions."""
-    named = said.functions - {"txn", "read", "write"}
-    named -= {f for f, value in combinations(said, "f", "input") if not _are_steps(value)} if named else set()
-    return recoded(said, "f", lambda f: "txn" if f in named else f) if named else said
+def _with_transactions(columns: Columns) -> Columns:
+    """Rename an operation to `txn` if all its inputs are lists of transaction steps."""
+    named = columns.functions - {"txn", "read", "write"}
+    named -= {f for f, value in combinations(columns, "f", "input") if not _are_steps(value)} if named else set()
+    return recoded(columns, "f", lambda f: "txn" if f in named else f) if named else columns
 
 
-def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
-    """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
-    kinds = {f: names.get(f) or operation(f) for f in said.functions}
+def _with_answers(columns: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
+    """Remove outputs that only echo the input, and convert transfer maps to triples."""
+    kinds = {f: names.get(f) or operation(f) for f in columns.functions}
     repeating = {f for f, kind in kinds.items() if kind not in READ_OPS | {"txn", "exchange", "fetch-add", "echo"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTER_OPS | {"add"}}
     unsure = sums | {f for f in repeating if kinds[f] not in WRITE_OPS | REFUSABLE}
     if unsure:
-        for f, given, answer in combinations(said, "f", "input", "output"):
-            if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
+        for f, argument, output in combinations(columns, "f", "input", "output"):
+            if f in unsure and output not in (None, argument) and (f not in sums or type(output) is int):
                 repeating -= sums if f in sums else {f}
 
-    found = _without_echoes(said, stated, {f: kinds[f] == "cas" for f in repeating})
-    return recoded(found, "input", _transfer) if "transfer" in kinds.values() else found
+    result = _without_echoes(columns, stated, {f: kinds[f] == "cas" for f in repeating})
+    return recoded(result, "input", _transfer) if "transfer" in kinds.values() else result
 
 
-def _without_echoes(said: Columns, stated: Sequence[int], is_cas: Mapping[str, bool]) -> Columns:
+def _without_echoes(columns: Columns, stated: Sequence[int], is_cas: Mapping[str, bool]) -> Columns:
     """For these operations, an output that is null or repeats the input becomes null, or true for a compare-and-set."""
-    output = said.output[:]
-    values = [*said.values, True] if any(is_cas.values()) else said.values
-    for f in distinct(said.f):
+    output = columns.output[:]
+    values = [*columns.values, True] if any(is_cas.values()) else columns.values
+    for f in distinct(columns.f):
         if values[f] not in is_cas:
             continue
-        rows = among(rows_with(said.f, {f}), said.outcome, {OUTCOMES.index("ok")})
+        rows = among(rows_with(columns.f, {f}), columns.outcome, {OUTCOMES.index("ok")})
         scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
-        differing = among(rows, compared(said.input, said.output), {LESS, GREATER})
-        for row in compress(differing, take_rows(said.output, differing)):
-            if values[said.output[row]] not in (None, values[said.input[row]]):
-                output[row] = said.output[row]
-    kept = rows_with(array("B", stated), {True})
-    scatter(output, kept, take_rows(said.output, kept))
-    return replace(said, output=output, values=values)
+        differing = among(rows, compared(columns.input, columns.output), {LESS, GREATER})
+        for row in compress(differing, take_rows(columns.output, differing)):
+            if values[columns.output[row]] not in (None, values[columns.input[row]]):
+                output[row] = columns.output[row]
+    stated_rows = rows_with(array("B", stated), {True})
+    scatter(output, stated_rows, take_rows(columns.output, stated_rows))
+    return replace(columns, output=output, values=values)
 
 
 def _transfer(value: Any) -> Any:
@@ -178,7 +188,7 @@ def _transfer(value: Any) -> Any:
 
 
 def _on_every_key(history: History) -> History:
-    """The history with one operation for every key in place of each one without a key that did or said something."""
+    """Replace each keyless operation with a copy for every key, except for failures and reads of null."""
     keys = [key for key in history.by_key() if key is not None]
     keyless = [op for op in history.by_key()[None] if op.outcome != "fail" and (op.f, op.output) not in _SILENT]
     if len(keys) * len(keyless) > MOST:
@@ -199,7 +209,7 @@ def _on_every_key(history: History) -> History:
 
 
 def _is_pair(value: Value) -> TypeGuard[tuple[Value, Value]]:
-    """Whether it can be a key with its value."""
+    """Return whether the value can be `[key value]`."""
     return isinstance(value, tuple) and len(value) == 2 and value[0] is not None
 
 

@@ -1,1 +1,1 @@
-"""Makes a history of records, as a `FieldMapping` says. Nothing is guessed here."""
+"""Builds a history from records according to a `FieldMapping`. Nothing is guessed here."""

@@ -1,4 +1,4 @@
-"""The steps of application, in their order."""
+"""Runs the steps that apply a field mapping, in order."""
 
 from typing import TYPE_CHECKING
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def apply(reading: FieldMapping, records: "Table | History") -> History:
-    """The history that the records hold by this reading. Raises `HistoryError` for a record that does not fit it."""
+    """Build the history from the records. Raises `HistoryError` for a record that does not fit the mapping."""
     if isinstance(records, History):
         history = with_meanings(reading, with_whole_sessions(records, reading.names))
         return with_telling_deletes(reading, history).with_reading(reading)

@@ -1,4 +1,4 @@
-"""The cells of a table by their meanings, one for each operation."""
+"""Looks up a table's cells by field meaning, with one entry per operation."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -18,7 +18,7 @@ PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transf
 """Operations with several inputs, and the meaning of each."""
 
 _ANSWERING_APART: Final = OPERATIONS.keys() - READ_OPS - {"txn"} | {"remove"}
-"""Operations for which a `value` of the whole operation is the input, and no answer."""
+"""Operations whose `value` is the input, not the response, when one record describes the whole operation."""
 
 
 class Cells:
@@ -30,12 +30,15 @@ class Cells:
         self.kinds = [reading.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(reading.fields.values())}
         self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
-        """The name of each operation that has a condition in a field."""
+        """Operation index -> new name (such as `put-if`), for the operations that have a condition field."""
         for row, name in self.renamed.items():
             self.f[row] = self.kinds[row] = name
 
     def _conditional_names(self) -> Iterator[tuple[int, str]]:
-        """Each operation that has a condition, with its name. Raises `HistoryError` for one that no model has."""
+        """Yield (index, new name) for each conditional operation.
+
+        Raises `HistoryError` for an unsupported condition.
+        """
         is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
         special = {**self.reading.conditions} | ({"0": "absent"} if is_shared else {})
         expected = self.asked(*["expected"] * ("cas" not in self.kinds))
@@ -43,12 +46,12 @@ class Cells:
         self._require_one_flag(flags)
         rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
         for row, (kind, flag, tag, old) in enumerate(rows):
-            meant = special.get(option_token(tag)) if special else None
-            if (kind in PUTS and is_set(flag)) or (meant == "absent" and kind in PUTS | {"put-if"}):
+            tag_meaning = special.get(option_token(tag)) if special else None
+            if (kind in PUTS and is_set(flag)) or (tag_meaning == "absent" and kind in PUTS | {"put-if"}):
                 yield row, "create"
-            elif meant == "null" and kind in ("put-if", "delete-if"):
+            elif tag_meaning == "null" and kind in ("put-if", "delete-if"):
                 yield row, kind.removesuffix("-if")
-            elif tag is not None and meant != "null" and kind in PUTS | {"delete"}:
+            elif tag is not None and tag_meaning != "null" and kind in PUTS | {"delete"}:
                 yield row, "delete-if" if kind == "delete" else "put-if"
             elif kind in PUTS and not is_blank(old):
                 yield row, "cas"
@@ -82,7 +85,7 @@ class Cells:
         return values_at(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
 
     def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
-        """The operations that have a value with this meaning, and that value."""
+        """Yield (operation index, value) for each completion that has a non-blank value with this meaning."""
         values = self.answered(meaning) if self.fields(meaning) else ()
         return ((row, value) for row, value in enumerate(values) if not is_blank(value))
 
@@ -94,8 +97,8 @@ class Cells:
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.asked("input"), found, strict=True)
             # If `contains` has its response in another field, `value` is its element.
-            reading = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
-            found = [own if kind in reading else any_ for kind, own, any_ in rows]
+            read_kinds = READ_OPS - {"contains"} if self.fields("output", "found") else READ_OPS
+            found = [own if kind in read_kinds else any_ for kind, own, any_ in rows]
         expected = self.asked("expected") if self.renamed else []
         for row in (row for row, name in self.renamed.items() if name == "cas"):
             found[row] = (expected[row], found[row])
@@ -107,7 +110,7 @@ class Cells:
         return found
 
     def outputs(self) -> list[Any]:
-        """The answer of each operation."""
+        """The response of each operation."""
         if self.reading.is_for_own_model:
             return self._where_used(self.answered("output"), self.answered("value"))
         found = self.answered("output", "value")
@@ -123,17 +126,17 @@ class Cells:
         return found
 
     def _own_inputs(self) -> list[Any]:
-        found = self._where_used(self.asked("input"), self.asked("value"))
+        inputs = self._where_used(self.asked("input"), self.asked("value"))
         for meanings in (PARTS["cas"], PARTS["transfer"]):
             *firsts, last = parts = [*map(self.asked, meanings)]
             users = {f for column in firsts for f, each in zip(self.f, column, strict=True) if each is not None}
-            found = self._where_used(found, last)  # `deposit amount=5` has only the last part
-            rows = zip(self.f, zip(*parts, strict=True), found, strict=True)
-            found = [joined if f in users else single for f, joined, single in rows]
-        return found
+            inputs = self._where_used(inputs, last)  # `deposit amount=5` has only the last part
+            rows = zip(self.f, zip(*parts, strict=True), inputs, strict=True)
+            inputs = [joined if f in users else single for f, joined, single in rows]
+        return inputs
 
     def _where_used(self, column: list[Any], other: list[Any]) -> list[Any]:
-        """The cells of the column; those of the other one for the operations of a name that never uses it."""
+        """Return `column`, falling back to `other` for operation names that never have a value in it."""
         users = {f for f, each in zip(self.f, column, strict=True) if each is not None}
         return [own if f in users else instead for f, own, instead in zip(self.f, column, other, strict=True)]
 
@@ -152,8 +155,10 @@ class Cells:
 
         @cache
         def telling(*errors: Any) -> Any:
-            given = [each for each in errors if not is_blank(each)]
-            return next((each for each in given if is_missing(each) or is_silent_on_key(each)), (*given, errors[0])[0])
+            non_blank = [each for each in errors if not is_blank(each)]
+            return next(
+                (each for each in non_blank if is_missing(each) or is_silent_on_key(each)), (*non_blank, errors[0])[0]
+            )
 
         return [*map(telling, *columns)]
 
@@ -166,7 +171,7 @@ class Cells:
         ]
 
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
-        """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
+        """Yield (meaning, column) for each status or error column. Jepsen's event types supersede the error column."""
         types = self.answered("type") if self.reading.invocations else []
         are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
         if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
@@ -184,39 +189,39 @@ class Cells:
             yield "remark", [*map(failure_in, values_at(self.table.column(field), self.layout.answered))]
 
     def meant_endings(self) -> list[str]:
-        """For each operation, the meaning of its words in all these columns. The most telling one counts."""
+        """Return each operation's combined meaning over all `endings`. The most specific one wins."""
 
         @cache
-        def meant(f: str, *said: Any) -> str:
+        def meant(f: str, *tokens: Any) -> str:
             words = self.reading.outcomes.get(f, {})
-            pairs = zip(endings, said, strict=True)
-            found = {words.get(option_token(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
-            return next((each for each in ("unchanged", "absent", "false", "fail", "info") if each in found), "ok")
+            pairs = zip(endings, tokens, strict=True)
+            meanings = {words.get(option_token(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
+            return next((each for each in ("unchanged", "absent", "false", "fail", "info") if each in meanings), "ok")
 
         endings = [*self.endings()]
         return [*map(meant, self.f, *(column for _, column in endings))]
 
     def unchanged_tags(self) -> list[Any]:
-        """For each read, the tag that it shows if it is answered "not modified"; None if that tag is not known."""
+        """Return the tag that each operation would confirm with a "not modified" response, or None if it is unknown."""
         if not self.fields("tag"):
             return [None] * len(self.kinds)
         conditions = (None if each == "*" or "," in str(each) else each for each in self.asked("ifabsent"))
         both = zip(map(tag_of, self.answered("tag")), map(tag_of, conditions), strict=True)
-        return [condition if answered is None else answered for answered, condition in both]
+        return [condition if returned is None else returned for returned, condition in both]
 
     def _outcome_columns(self) -> Iterator[list[Any]]:
-        """The words in each field for outcomes. An operation that never uses one of them has those of the others."""
+        """Yield the tokens of each outcome field. An operation name that never uses one falls back to the others."""
         fields, anywhere = self.fields("outcome"), self.answered("outcome")
         if len(fields) == 1:
             yield anywhere
             return
         for field in fields:
-            said = self._picked([field], self.layout.answered)
-            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
-            yield [own if f in users else other for f, own, other in zip(self.f, said, anywhere, strict=True)]
+            tokens = self._picked([field], self.layout.answered)
+            users = {f for f, each in zip(self.f, tokens, strict=True) if each is not None}
+            yield [own if f in users else other for f, own, other in zip(self.f, tokens, anywhere, strict=True)]
 
 
 def failure_in(remark: Any) -> str | None:
-    """The words of a remark that report a failure."""
+    """Return the part of a remark that reports a failure, or None."""
     found = re.search(FAILURE, remark) if isinstance(remark, str) else None
     return found[0] if found else None

@@ -1,4 +1,4 @@
-"""The conditions of writes and the tags of objects, as cells spell them."""
+"""Parses write conditions and object tags from cells."""
 
 from typing import Any, Final
 
@@ -9,7 +9,7 @@ PUTS: Final = frozenset({"put", "write", "insert"})
 
 
 def tag_of(cell: Any) -> Any:
-    """The tag in a cell, without the quotes of HTTP; None if there is none. Digits are a number in any notation."""
+    """Return the cell's tag without HTTP's `W/` and quotes, or None if it is blank. Digits become an integer."""
     if type(cell) is not str:
         return cell
     text = cell.removeprefix("W/").strip('"')

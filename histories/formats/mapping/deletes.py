@@ -1,6 +1,6 @@
-"""Turns deletes whose answers tell if the key was there into operations that models judge.
+"""Rewrites deletes that report whether the key existed as operations that the models can check.
 
-A delete that found nothing is a read of nothing. One that found a value is a `delete-if` for any tag.
+A delete that found nothing becomes a read of null. One that found a value becomes a `delete-if` for any tag.
 """
 
 from msgspec.structs import replace
@@ -13,20 +13,20 @@ _OF_OBJECTS = frozenset(("read", "get", "write", "put", "delete", "create", "put
 
 
 def with_telling_deletes(reading: FieldMapping, history: History) -> History:
-    """The history with other operations for the deletes that have a word with the meaning `false`."""
-    names, answers = reading.names, reading.answers
-    telling = {f for f, kind in names.items() if kind == "delete" and "false" in answers.get(f, {}).values()}
-    if not telling:
+    """Rewrite the deletes for which some response token has the meaning `false`."""
+    names, meanings = reading.names, reading.answers
+    reporting_absence = {f for f, kind in names.items() if kind == "delete" and "false" in meanings.get(f, {}).values()}
+    if not reporting_absence:
         return history
     kinds = {*names.values()}
     read = next((f for f, kind in names.items() if kind in ("read", "get")), "read" if "write" in kinds else "get")
     has_tags = bool(reading.fields.get("tag")) or not kinds.isdisjoint(("put-if", "delete-if"))
-    finding = {f for f in telling if answers[f].get(ALL) == "true" and kinds <= _OF_OBJECTS}
+    reporting_presence = {f for f in reporting_absence if meanings[f].get(ALL) == "true" and kinds <= _OF_OBJECTS}
 
     def reworded(each: Operation) -> Operation:
-        if each.f in telling and each.outcome == "ok" and each.output is False:
+        if each.f in reporting_absence and each.outcome == "ok" and each.output is False:
             return replace(each, f=read, input=None, output=None)
-        if each.f in finding and each.outcome == "ok":
+        if each.f in reporting_presence and each.outcome == "ok":
             return replace(each, f="delete-if", input="*", output=None)
         return each
 
@@ -37,7 +37,7 @@ def with_telling_deletes(reading: FieldMapping, history: History) -> History:
 
 
 def _without_tag(operation: Operation, kind: str) -> Operation:
-    """The operation with an answer in which the model of objects finds no tag."""
+    """Adjust the output so that the `objects` model does not mistake any of it for a tag."""
     if kind in ("read", "get"):
         return replace(operation, output=(operation.output, None)) if type(operation.output) is tuple else operation
     return operation if type(operation.output) is bool else replace(operation, output=None)

@@ -1,4 +1,4 @@
-"""Finds the names that a file has for the processes of its history, and the kind of its times."""
+"""Extracts a file's client names and timestamp format for reports."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
@@ -17,10 +17,10 @@ _IN_NANOSECONDS: Final = ("jepsen", "elle", "etcd")
 def labels_of(
     reading: FieldMapping, table: Table, layout: Layout, processes: Iterable[int], rows: Sequence[int]
 ) -> Labels:
-    """The labels of a history. For each operation there is its process, and the row of the table where it begins."""
+    """Build the labels. `processes` and `rows` give each operation's process and the table row of its invocation."""
     named = table.joined(reading.fields.get("client", ()))
     clients = dict(zip(processes, map(named.__getitem__, rows), strict=True))
-    own = tuple(
+    renamed = tuple(
         (process, _name(client)) for process, client in sorted(clients.items()) if client not in (None, process)
     )
     meaning = next((each for each in ("time", "call", "return") if reading.fields.get(each)), "time")
@@ -34,7 +34,7 @@ def labels_of(
     elif (unit == 1 and table.format in _IN_NANOSECONDS) or str(first)[-1].isalpha():  # such as `1.5s`
         times = "nanoseconds"
     anonymous = sum(client is None for client in clients.values())
-    return Labels(times, unit, zone or 0, own, anonymous)
+    return Labels(times, unit, zone or 0, renamed, anonymous)
 
 
 def _name(client: Any) -> int | str:

@@ -18,16 +18,22 @@ from ..rows.table import Table, values_at
 from ..vocabulary import CONNECT_ERROR, NEMESIS, ONLY_READING, OPERATIONS, UNITS, known_meaning, operation
 
 MAX_OPEN: Final = 1000
-"""How many operations one process may have open. Each completion looks at all of them."""
+"""The most pending operations per process. Matching a completion scans all of them."""
 
 SLACK: Final = 100
-"""Jepsen's times may go back by a hundredth of the whole, because its threads race for their place in the file."""
+"""Jepsen's threads race to write the file, so its times may go backwards by 1/SLACK of the total duration."""
 
 
 class Layout(Struct):
-    """For each operation, the rows and the times (nanoseconds) of its invocation and its completion.
+    """The table rows and times of each operation.
 
-    `order` is as of `in_time_order`, and empty if the times decide. `faults` has row and time of the nemesis' records.
+    Attributes:
+        asked: The row of each invocation.
+        answered: The row of each completion, or None.
+        order: The event order, encoded as in `in_time_order`. Empty if the times determine it.
+        invoked: The invocation times in nanoseconds.
+        completed: The completion times in nanoseconds, or None.
+        faults: The row and time of each nemesis record.
     """
 
     asked: list[int] = []
@@ -38,11 +44,11 @@ class Layout(Struct):
     faults: list[tuple[int, int]] = []
     warnings: list[str] = []
     has_times: bool = True
-    """If not, the positions of the events stand in for their times."""
+    """If False, event positions are used as times."""
 
 
 def layout_of(reading: FieldMapping, table: Table) -> Layout:
-    """The operations in the table. Raises `HistoryError`."""
+    """Return the table's layout under this mapping, cached. Raises `HistoryError`."""
     meanings = ("f", "type", "client", "id", "time", "index") if reading.invocations else ("f", "call", "return")
     key = [*map(reading.fields.get, (*meanings, "duration")), reading.units, reading.invocations]
     return table.kept(key, lambda: _layout(reading, table))
@@ -60,92 +66,94 @@ def functions_of(reading: FieldMapping, table: Table) -> list[Any]:
 
 
 def _layout(reading: FieldMapping, table: Table) -> Layout:
-    found = (_of_events if reading.invocations else _of_operations)(reading, table)
-    for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
+    layout = (_of_events if reading.invocations else _of_operations)(reading, table)
+    for row, call, end in zip(layout.asked, layout.invoked, layout.completed, strict=True):
         if end is not None and end < call:
             raise table.blame(row, f"the operation ended at {end}, before it began at {call}")
-    return found
+    return layout
 
 
 def _times(reading: FieldMapping, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
     """The times with this meaning in nanoseconds; None where there is none."""
     unit, convert = UNITS[reading.units.get(meaning, "ns")], span if meaning == "duration" else nanoseconds
-    found = values_at(table.first(reading.fields.get(meaning, ())), rows)
+    times = values_at(table.first(reading.fields.get(meaning, ())), rows)
     limit, may_lack = (2**63 - 1) // unit, meaning in ("return", "duration")
     try:
-        for place, time in enumerate(found):
+        for index, time in enumerate(times):
             if type(time) is int and 0 <= time < limit:
-                found[place] = time * unit
+                times[index] = time * unit
             elif time is not None:
-                found[place] = None if may_lack and never_came(time) else convert(time, unit)
+                times[index] = None if may_lack and never_came(time) else convert(time, unit)
     except HistoryError as error:
-        raise table.blame(rows[place], error.reason) from None
-    return found
+        raise table.blame(rows[index], error.reason) from None
+    return times
 
 
 def _of_operations(reading: FieldMapping, table: Table) -> Layout:
-    if table.source.torn:  # others may have seen the effect of this operation
+    if table.source.torn:  # Other operations may have observed the effect of the truncated one.
         raise table.source.torn
     f = functions_of(reading, table)
     rows = [row for row, name in enumerate(f) if name]
     has_times = any(map(reading.fields.get, ("call", "return", "duration")))
     calls, ends, durations = (_times(reading, table, meaning, rows) for meaning in ("call", "return", "duration"))
-    if not has_times:  # one after the other, as the lines stand
+    if not has_times:  # The operations are sequential, in line order.
         calls, ends = [*range(0, 2 * len(rows), 2)], [*range(1, 2 * len(rows), 2)]
-    for place, (row, call, end, took) in enumerate(zip(rows, calls, ends, durations, strict=True)):
+    for index, (row, call, end, duration) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
-            if end is None or took is None:
+            if end is None or duration is None:
                 raise table.blame(row, "the operation has no start time")
-            call = calls[place] = end - took
-        elif took is not None and not reading.fields.get("return"):
-            end = ends[place] = min(call + took, 2**63 - 1)
+            call = calls[index] = end - duration
+        elif duration is not None and not reading.fields.get("return"):
+            end = ends[index] = min(call + duration, 2**63 - 1)
         if end == 0 < call:
-            ends[place] = None
-    others = [table.lines[row] for row, name in enumerate(f) if not name]
-    return Layout(rows, [*rows], [], calls, ends, warnings=left_out(others), has_times=has_times)
+            ends[index] = None
+    skipped_lines = [table.lines[row] for row, name in enumerate(f) if not name]
+    return Layout(rows, [*rows], [], calls, ends, warnings=left_out(skipped_lines), has_times=has_times)
 
 
 def _of_events(reading: FieldMapping, table: Table) -> Layout:
-    """Unless every event has a time, positions stand in."""
+    """Sort and pair the events. If any event has no time, positions are used as times."""
     fields = reading.fields
     f, types = functions_of(reading, table), table.first(fields["type"])
-    clients, who = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
+    clients, owners = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
     kinds = {each: "invoke" if option_token(each) in reading.invocations else option_token(each) for each in {*types}}
-    rows, faults, others, waiting = [], [], [], set()
+    rows, faults, skipped_lines, waiting = [], [], [], set()
     open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
     invoked = {name for name, kind in zip(f, types, strict=True) if kinds[kind] == "invoke"}
     for row, kind in enumerate(types):
-        if who[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
+        if owners[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
             raise table.blame(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
             faults.append(row)
         elif kinds[kind] == "invoke":
-            waiting.add(who[row])
-            open_count[who[row]] = open_count[who[row]] + 1 if table.format == "events" else 1
+            waiting.add(owners[row])
+            open_count[owners[row]] = open_count[owners[row]] + 1 if table.format == "events" else 1
             rows.append(row)
         elif kind == CONNECT_ERROR:
             continue
-        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=open_count[who[row]] > 0):
-            others.append(table.lines[row])
-        elif f[row] or (kind is not None and (who[row] in waiting or (known_meaning(kind) and who[row] is not None))):
-            waiting.discard(who[row])
-            open_count[who[row]] = max(0, open_count[who[row]] - 1)
+        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=open_count[owners[row]] > 0):
+            skipped_lines.append(table.lines[row])
+        elif f[row] or (
+            kind is not None and (owners[row] in waiting or (known_meaning(kind) and owners[row] is not None))
+        ):
+            waiting.discard(owners[row])
+            open_count[owners[row]] = max(0, open_count[owners[row]] - 1)
             rows.append(row)
         else:
-            others.append(table.lines[row])
+            skipped_lines.append(table.lines[row])
     times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
     by_row = [*map(kinds.get, types)]
-    rows, by = _sorted(table, rows, times, table.first(fields.get("index", ())), who, by_row)
+    rows, sorted_by = _sorted(table, rows, times, table.first(fields.get("index", ())), owners, by_row)
     if not (has_times := None not in times.values()):
-        times = {row: place for place, row in enumerate(rows + faults if by else sorted(times))}
-    found = _paired(table, rows, who, by_row, f)
-    found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
-    found.invoked, found.completed = values_at(times, found.asked), values_at(times, found.answered)
-    found.has_times = has_times
-    found.order = [] if by == "time" else found.order
-    found.warnings = left_out(others)
-    found.warnings += [f"the lines were out of order and have been sorted by {by}"] if by else []
-    return found
+        times = {row: position for position, row in enumerate(rows + faults if sorted_by else sorted(times))}
+    layout = _paired(table, rows, owners, by_row, f)
+    layout.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(sorted_by)])
+    layout.invoked, layout.completed = values_at(times, layout.asked), values_at(times, layout.answered)
+    layout.has_times = has_times
+    layout.order = [] if sorted_by == "time" else layout.order
+    layout.warnings = left_out(skipped_lines)
+    layout.warnings += [f"the lines were out of order and have been sorted by {sorted_by}"] if sorted_by else []
+    return layout
 
 
 def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> bool:
@@ -155,11 +163,11 @@ def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> 
     return f not in invoked and operation(f) not in OPERATIONS
 
 
-def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kinds: Any) -> tuple[list[int], str]:
-    """The events in the order of their indexes, or else of their times; and which of the two changed the order."""
+def _sorted(table: Table, rows: list[int], time: Any, index: Any, owners: Any, kinds: Any) -> tuple[list[int], str]:
+    """Sort the events by index, or otherwise by time. Also return which one changed the order, or "" if neither."""
     if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
-        found = sorted(rows, key=index.__getitem__)
-        return found, "index" * (found != rows)
+        by_index = sorted(rows, key=index.__getitem__)
+        return by_index, "index" * (by_index != rows)
     times = values_at(time, rows)
     slack = (max(times) - min(times)) // SLACK if table.format == "jepsen" and None not in times else 0
     if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
@@ -168,33 +176,33 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kind
         return rows[::-1], "time"  # the newest line is the first
     last: dict[Any, int] = {}
     for row in rows:
-        before, last[who[row]] = last.get(who[row], row), row
+        before, last[owners[row]] = last.get(owners[row], row), row
         if time[before] > time[row]:
             why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
             advice = "sort the lines, and pass --fields time= to use line order"
-            raise table.blame(row, f"process {who[row]} was {why}: {advice}")
+            raise table.blame(row, f"process {owners[row]} was {why}: {advice}")
     return sorted(rows, key=time.__getitem__), "time"
 
 
-def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]) -> Layout:
-    """A process that invokes again has given up its open operation, except in the format `events`.
+def _paired(table: Table, rows: list[int], owners: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]) -> Layout:
+    """Pair completions with invocations. A new invocation abandons the process's pending operation.
 
-    There it may have several open, and a completion belongs to the one that it repeats.
+    In the `events` format, several may be pending, and a completion is matched by its name, key and value.
     """
     key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
-    found, lines, open_ = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
+    layout, lines, open_ = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
     for row in rows:
-        waiting = open_[who[row]]
+        waiting = open_[owners[row]]
         if kinds[row] == "invoke":
             if f[row] is None or len(waiting) == MAX_OPEN:
-                why = f"process {who[row]} has {MAX_OPEN} operations open: use a separate process for each"
+                why = f"process {owners[row]} has {MAX_OPEN} operations open: use a separate process for each"
                 raise table.blame(row, "an invocation without field `f`" if f[row] is None else why)
             if table.format != "events":
                 waiting.clear()
-            waiting[row] = len(found.asked)
-            found.order.append(len(found.asked))
-            found.asked.append(row)
-            found.answered.append(None)
+            waiting[row] = len(layout.asked)
+            layout.order.append(len(layout.asked))
+            layout.asked.append(row)
+            layout.answered.append(None)
             continue
         fitting = [each for each in waiting if f[row] is None or (f[row] == f[each] and key[row] in (None, key[each]))]
         if len(fitting) > 1:
@@ -203,10 +211,12 @@ def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[A
             why = ", which has no operation open"
             for each in waiting:
                 why = f" for {f[row]} on {key[row]!r}, but it invoked {f[each]} on {key[each]!r} on line {lines[each]}"
-            if those := " and ".join(str(lines[each]) for each in fitting):
-                why = f" does not match exactly one of its open operations (lines {those}): give each its own process"
-            raise table.blame(row, f"{kinds[row]} of process {who[row]}{why}")
+            if line_list := " and ".join(str(lines[each]) for each in fitting):
+                why = (
+                    f" does not match exactly one of its open operations (lines {line_list}): give each its own process"
+                )
+            raise table.blame(row, f"{kinds[row]} of process {owners[row]}{why}")
         number = waiting.pop(fitting[0])
-        found.answered[number] = row
-        found.order.append(~number)
-    return found
+        layout.answered[number] = row
+        layout.order.append(~number)
+    return layout

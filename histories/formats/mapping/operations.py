@@ -1,4 +1,4 @@
-"""Makes operations of the fields of records. Their answers are still as they were recorded."""
+"""Builds operations from the fields of records. `responses.py` interprets their responses afterwards."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -26,17 +26,17 @@ from .urls import holds_urls, objects_in
 
 
 def operations_of(reading: FieldMapping, table: Table) -> History:
-    """The history in the table, with its answers as they were recorded. Raises `HistoryError`."""
+    """Build the table's history, with responses as they were recorded. Raises `HistoryError`."""
     return _kept(reading, table)[0]
 
 
 def tagged(reading: FieldMapping, table: Table, history: History) -> History:
-    """The history of the table with the tags of its objects. Raises `HistoryError`."""
+    """Add the objects' tags to the table's history. Raises `HistoryError`."""
     return with_tags(history, Cells(reading, table), _kept(reading, table)[1])
 
 
 def without_retries(reading: FieldMapping, table: Table, history: History) -> History:
-    """The history of the table with one operation for each request. Raises `HistoryError`."""
+    """Merge the attempts of each request into one operation. Raises `HistoryError`."""
     rows = values_at(layout_of(reading, table).asked, _kept(reading, table)[1])
     if len(rows) != len(history):
         raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
@@ -44,7 +44,7 @@ def without_retries(reading: FieldMapping, table: Table, history: History) -> Hi
 
 
 def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
-    """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that have a field of their own."""
+    """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that came from a separate field."""
     reading, are_events = cells.reading, cells.table.format == "events"
     if reading.is_for_own_model:
         may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
@@ -71,27 +71,27 @@ def _kept(reading: FieldMapping, table: Table) -> tuple[History, list[int]]:
 
 
 def _history(cells: Cells) -> tuple[History, list[int]]:
-    """The history, and the place of each of its operations among the cells."""
+    """Return the history, and each operation's index in `cells`."""
     reading, table, layout = cells.reading, cells.table, cells.layout
-    everyone = _clients(cells)
-    given = operation_fields(cells, values_at(everyone, layout.asked))
+    clients = _clients(cells)
+    fields = operation_fields(cells, values_at(clients, layout.asked))
     order, coarse = layout.order, False
     if not order:
-        order, coarse = in_time_order(given["process"], given["invoked"], given["completed"])
-    places = [number for number in order if number >= 0]
+        order, coarse = in_time_order(fields["process"], fields["invoked"], fields["completed"])
+    indices = [number for number in order if number >= 0]
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
-    idle, is_own = values_at(everyone, unconnected), reading.is_for_own_model
-    columns, splits = in_columns(table.source.path, given, order, idle, not are_events, for_own_model=is_own)
+    idle, is_own = values_at(clients, unconnected), reading.is_for_own_model
+    columns, splits = in_columns(table.source.path, fields, order, idle, not are_events, for_own_model=is_own)
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
-    initial = _initial(cells, given["key"])
+    initial = _initial(cells, fields["key"])
     history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
-    stated = [each is not None for each in values_at(cells.answered("stated", "output"), places)]
+    stated = [each is not None for each in values_at(cells.answered("stated", "output"), indices)]
     history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
     return history.with_labels(
-        labels_of(reading, table, layout, columns.process, values_at(layout.asked, places))
-    ), places
+        labels_of(reading, table, layout, columns.process, values_at(layout.asked, indices))
+    ), indices
 
 
 def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
@@ -123,7 +123,7 @@ def _clients(cells: Cells) -> list[int | str]:
 
 
 def _keys(cells: Cells) -> list[Value]:
-    """The key of each operation. It may stand in the completion alone."""
+    """Return each operation's key, from its invocation or otherwise its completion."""
     named = cells.table.joined(cells.fields("key"))
     both = zip(values_at(named, cells.layout.asked), values_at(named, cells.layout.answered), strict=True)
     keys = [later if key is None else key for key, later in both]
@@ -150,7 +150,7 @@ def _require_pairs(cells: Cells, history: History) -> None:
 
 
 def _results(cells: Cells) -> tuple[list[str], list[Any]]:
-    """The outcome and the output of each operation. Unless it is ok, only an output that Jepsen states is kept."""
+    """Return all outcomes and outputs. Unless an operation is ok, only an explicit `:output` is kept."""
     outputs = cells.outputs()
     outcomes = _outcomes(cells, outputs)
     for row, version in cells.marked("versionfound"):
@@ -160,42 +160,44 @@ def _results(cells: Cells) -> tuple[list[str], list[Any]]:
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
-    """How each operation ended. The outputs are set that follow from an outcome, such as null from `absent`."""
-    found = cells.meant_endings()
-    # A recorder may note the end only if nothing was raised. "Not found" is an answer all the same.
-    missing = {row for row, each in enumerate(found) if each == "absent" and cells.kinds[row] in ("read", "get")}
-    if "unchanged" in found:
+    """Return each operation's outcome, and set the `outputs` that it implies, such as null for `absent`."""
+    outcomes = cells.meant_endings()
+    # A recorder may omit the end time after an exception, but "not found" is still a definite result.
+    missing = {row for row, each in enumerate(outcomes) if each == "absent" and cells.kinds[row] in ("read", "get")}
+    if "unchanged" in outcomes:
         for row, tag in enumerate(cells.unchanged_tags()):
-            if found[row] == "unchanged":  # the tag joins the output later
-                found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
+            if outcomes[row] == "unchanged":  # the tag joins the output later
+                outcomes[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READ_OPS else "ok", None
     for row, is_found in cells.marked("found"):
-        if not is_found and found[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
-            found[row] = "absent"
+        if not is_found and outcomes[row] == "ok" and cells.kinds[row] in READ_OPS | {OWN}:
+            outcomes[row] = "absent"
     for row, is_unknown in cells.marked("unknown"):
-        found[row] = "info" if is_unknown else found[row]
-    for row, (outcome, end) in enumerate(zip(found, cells.layout.completed, strict=True)):
+        outcomes[row] = "info" if is_unknown else outcomes[row]
+    for row, (outcome, end) in enumerate(zip(outcomes, cells.layout.completed, strict=True)):
         if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
-            found[row] = "info"
+            outcomes[row] = "info"
         elif outcome in ("absent", "false"):
-            is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}
-            found[row], outputs[row] = "ok", False if is_answer else None
-    return found
+            returns_false = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}
+            outcomes[row], outputs[row] = "ok", False if returns_false else None
+    return outcomes
 
 
 def _client(client: Any, row: int) -> int | str:
-    """The client as a number or a name. A record without one is a client of its own."""
+    """Return the client as a number or a name. A record without one gets a unique name."""
     if type(client) in (int, float) and -(2**63) <= client < 2**63 and client == int(client):
         return int(client)
     return f"record {row + 1}" if client is None else text_of(client)
 
 
 def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
-    """The value that objects held at first, or one for each key.
+    """Return the initial value of all objects, or one per key.
 
-    `{"x": 5, "y": 5}` becomes 5, which is quicker to check, only if no other key can be seen: all others hold nothing.
+    `{"x": 5, "y": 5}` becomes 5, which is faster to check, only if no other key is used: unlisted keys start empty.
     """
-    said = (each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None)
-    value = next(said, None)
+    recorded = (
+        each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None
+    )
+    value = next(recorded, None)
     if not isinstance(value, dict) or not value:
         return value_of(value)
     listed, used = {str(value_of(name)) for name in value}, {str(key) for key in {*keys} - {None}}

@@ -1,4 +1,4 @@
-"""Replaces the words in answers by their meanings."""
+"""Replaces status tokens in responses with their meanings, such as `nil` with null or `timeout` with `info`."""
 
 import re
 from array import array
@@ -25,7 +25,7 @@ _OF_OBJECTS = CONDITIONAL | {"get", "put", "delete"}
 
 
 class Answers:
-    """The distinct inputs and answers of each operation, as numbers of `columns.values`."""
+    """Cached views of a history's inputs and responses by operation name. A *cell* is an index into `values`."""
 
     def __init__(self, history: History, reading: FieldMapping) -> None:
         self.columns, self.names = history.columns, reading.names
@@ -35,14 +35,14 @@ class Answers:
         self._rows: dict[tuple[str, bool], array[int]] = {}
 
     def rows(self, f: str, *, ok: bool = True) -> "array[int]":
-        """The rows of the operations of this name; by default only of those that are ok."""
+        """Return the rows of the operations called `f`. By default, include only successful ones."""
         if (f, ok) not in self._rows:
             rows = rows_with(self.columns.f, {number for number, name in self.functions.items() if name == f})
             self._rows[f, ok] = take_rows(rows, rows_with(take_rows(self.columns.outcome, rows), {0})) if ok else rows
         return self._rows[f, ok]
 
     def of(self, f: str, column: "array[int]", *, ok: bool = True) -> "array[int]":
-        """The cells of the column in these rows."""
+        """Return the column's cells in `rows(f, ok=ok)`."""
         return take_rows(column, self.rows(f, ok=ok))
 
     def inputs(self, f: str) -> Set[Any]:
@@ -58,52 +58,52 @@ class Answers:
     @cached_property
     def written(self) -> Set[Any]:
         """All values that operations wrote, or tried to write."""
-        found: set[Any] = set()
+        values: set[Any] = set()
         for f, kind in self.names.items():
             if kind in COMPARING:
-                found.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
+                values.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
             elif kind not in READ_OPS | COUNTER_OPS | {"delete", "delete-if", "acquire", "release", "txn", "transfer"}:
-                found |= self.inputs(f)
-        found.discard(None)
-        return found
+                values |= self.inputs(f)
+        values.discard(None)
+        return values
 
     def are_all_written(self) -> bool:
-        """Whether only reads answer, and only with written values or appended texts, so that no answer is a word.
+        """Return whether only reads have responses, and all are written values or appended text, so none is a token.
 
-        This spares most long histories the sets of all their values.
+        This fast path avoids building sets of all values for most long histories.
         """
-        names, given, answered = self.names, self.columns.input, self.columns.output
+        names, inputs, outputs = self.names, self.columns.input, self.columns.output
         if {*names} not in _STORES or any(f != kind for f, kind in names.items()):
             return False
         read = "read" if "read" in names else "get"
-        written, unused = array("i", [0]), self.of(read, given, ok=False)
+        written, unused = array("i", [0]), self.of(read, inputs, ok=False)
         for f in names.keys() - {read}:
-            written, unused = written + self.of(f, given, ok=False), unused + self.of(f, answered)
+            written, unused = written + self.of(f, inputs, ok=False), unused + self.of(f, outputs)
         if distinct(unused) != {0} or not any(written):
             return False
-        found, values = self.of(read, answered), self.values
+        read_outputs, values = self.of(read, outputs), self.values
         if "append" not in names:
-            return kinds(written + found)[1][-1] < len(written)
-        texts = [values[number] for number in take_rows(found, kinds(found)[1]) if number]
+            return kinds(written + read_outputs)[1][-1] < len(written)
+        texts = [values[number] for number in take_rows(read_outputs, kinds(read_outputs)[1]) if number]
         if not {*map(type, texts)} <= {str}:
             return False
-        beginnings = {text[:3] for text in texts} - {""}
-        for numbers in (written[:1000], written):  # As a rule, the first texts explain all beginnings.
+        prefixes = {text[:3] for text in texts} - {""}
+        for numbers in (written[:1000], written):  # Usually, the first writes explain all prefixes.
             pieces = {text[:3] for number in numbers if type(text := values[number]) is str}
-            if not any(pieces.isdisjoint((each, each[:1], each[:2])) for each in beginnings):
+            if not any(pieces.isdisjoint((each, each[:1], each[:2])) for each in prefixes):
                 return True
         return False
 
     def are_all_tags(self) -> bool:
-        """Whether these are the operations of an object store in our words, and no answer looks like a word."""
+        """Whether this is an object store with canonical operation names, and no response looks like a status."""
         names = self.names
         if "put-if" not in names or any(f != kind or f not in _OF_OBJECTS for f, kind in names.items()):
             return False
-        found = {*map(type, map(self.values.__getitem__, self.of("get", self.columns.output)))}
-        said = (map(self.values.__getitem__, self.of(f, self.columns.output)) for f in names.keys() - {"get"})
-        texts = "\n".join([each for each in chain.from_iterable(said) if type(each) is str])
+        read_types = {*map(type, map(self.values.__getitem__, self.of("get", self.columns.output)))}
+        update_outputs = (map(self.values.__getitem__, self.of(f, self.columns.output)) for f in names.keys() - {"get"})
+        texts = "\n".join([each for each in chain.from_iterable(update_outputs) if type(each) is str])
         has_words = any(sign in texts for sign in " :(") or re.search(r"\n[^0-9\n]*+\n", f"\n{texts}\n")
-        return found <= {tuple, type(None)} and not has_words
+        return read_types <= {tuple, type(None)} and not has_words
 
     @cached_property
     def are_numbers(self) -> bool:
@@ -116,8 +116,8 @@ class Answers:
         return value in self.written or any(value[:end] in self.written for end in ends)
 
     def decoded(self, answer: Any) -> Any:
-        """The written value that the answer spells in another way, such as 5 for `b'5'`; else the answer itself."""
-        if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, and no bytes
+        """Return the written value that a response encodes, such as 5 for `b'5'`, or otherwise the response itself."""
+        if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, not a byte array
             return answer
         for each in _spellings(answer):
             if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
@@ -130,16 +130,16 @@ class Answers:
 
 
 def with_meanings(reading: FieldMapping, history: History) -> History:
-    """The history with the meaning of each word in place of the word."""
+    """Return the history with its inputs, outputs and outcomes rewritten according to `reading.answers`."""
     history = _with_one_key(history)
     changes = {f: words for f, words in reading.answers.items() if {*words.values()} - {"value"}}
     if not changes:
         return history
-    answers, old = Answers(history, reading), history.columns
+    responses, old = Answers(history, reading), history.columns
     changed = ("process", "input", "output", "outcome", "return_", "error")
     values: list[Any] = [*old.values]
     new = replace(old, values=values, **{name: getattr(old, name)[:] for name in changed})
-    fresh = count(1 + max(old.process)) if max(old.process) < 2**62 else count(min(old.process) - 1, -1)
+    new_processes = count(1 + max(old.process)) if max(old.process) < 2**62 else count(min(old.process) - 1, -1)
     clients = dict(history.labels.clients)
 
     def number(value: Value) -> int:
@@ -148,48 +148,50 @@ def with_meanings(reading: FieldMapping, history: History) -> History:
 
     for f, words in changes.items():
         kind = reading.names[f]
-        meanings = {(type(value), value): meaning for said, meaning in words.items() for value in [_value(said)]}
-        done = number(kind == "cas" or None)
+        meanings = {(type(value), value): meaning for token, meaning in words.items() for value in [_value(token)]}
+        success_output = number(kind == "cas" or None)
         outputs, outcomes = {}, {}
-        for each in distinct(answers.of(f, old.output)):
+        for each in distinct(responses.of(f, old.output)):
             meaning = meanings.get((type(values[each]), values[each]), words.get(ALL, "value"))
             if meaning in ("fail", "info"):
                 outcomes[each] = meaning, number(None if values[each] is None else str(values[each]))
             elif meaning == "decoded":
-                outputs[each] = number(answers.decoded(values[each]))
+                outputs[each] = number(responses.decoded(values[each]))
             elif meaning not in ("value", "previous", COUNT):
-                outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
-        echoes, tells_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
-        _replace_cells(new.output, answers.rows(f), outputs, len(old.values))
+                outputs[each] = (
+                    success_output if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
+                )
+        echoes, returns_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
+        _replace_cells(new.output, responses.rows(f), outputs, len(old.values))
         candidate_rows = (
-            answers.rows(f) if echoes or tells_old_text else among(answers.rows(f), old.output, outcomes.keys())
+            responses.rows(f) if echoes or returns_old_text else among(responses.rows(f), old.output, outcomes.keys())
         )
         for row in candidate_rows:
             each = old.output[row]
             if echoes and each and values[each] == values[old.input[row]]:
-                new.output[row] = done
+                new.output[row] = success_output
             elif each in outcomes:
                 _end(new, row, *outcomes[each])
                 if outcomes[each][0] == "info" and not is_of_lock(kind):
-                    new.process[row] = next(fresh)
+                    new.process[row] = next(new_processes)
                     clients[new.process[row]] = clients.get(old.process[row], old.process[row])
-            elif tells_old_text and each not in outputs and type(values[each]) is type(values[old.input[row]]) is str:
+            elif returns_old_text and each not in outputs and type(values[each]) is type(values[old.input[row]]) is str:
                 new.output[row] = number(values[each] + values[old.input[row]])
-        nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
-        if nothing and kind in COMPARING | COUNTER_OPS | READ_OPS:
-            for row in answers.rows(f, ok=False):
-                if (given := values[old.input[row]]) in nothing:
+        null_tokens = {value for (_, value), meaning in meanings.items() if meaning == "null"}
+        if null_tokens and kind in COMPARING | COUNTER_OPS | READ_OPS:
+            for row in responses.rows(f, ok=False):
+                if (argument := values[old.input[row]]) in null_tokens:
                     new.input[row] = 0
-                elif kind in COMPARING and given[0] in nothing:
-                    new.input[row] = number((None, given[1]))
-    if reading.is_for_own_model:  # which may ask who made a call
+                elif kind in COMPARING and argument[0] in null_tokens:
+                    new.input[row] = number((None, argument[1]))
+    if reading.is_for_own_model:  # A custom model may need each operation's client.
         history = history.with_labels(replace(history.labels, clients=tuple(clients.items())))
     return history.with_columns(new)
 
 
-def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mapping[int, int], numbers: int) -> None:
-    """Replace cells in these rows of a column, whose cells are below `numbers`."""
-    table = array("i", [0]) * numbers
+def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mapping[int, int], value_count: int) -> None:
+    """Apply the replacements to these rows of a column. All cells must be below `value_count`."""
+    table = array("i", [0]) * value_count
     scatter(table, array("i", replacements), array("i", replacements.values()))
     rows = among(rows, column, replacements.keys())
     scatter(column, rows, take_rows(table, take_rows(column, rows)))
@@ -201,16 +203,16 @@ def _end(columns: Columns, row: int, outcome: str, error: int) -> None:
     columns.return_[row] = NEVER if outcome == "info" else columns.return_[row]
 
 
-def _value(said: str) -> Value:
-    """The value that a word of `--answers` names."""
+def _value(token: str) -> Value:
+    """Parse an `--answers` token into the value that it denotes."""
     try:
-        return said if said[0] in "{[" and said != "[]" else to_value(msgspec.json.decode(said))
+        return token if token[0] in "{[" and token != "[]" else to_value(msgspec.json.decode(token))
     except msgspec.DecodeError:
-        return said
+        return token
 
 
 def _with_one_key(history: History) -> History:
-    """The history with the key 1 also where it is written `"1"`, as clients in different languages do."""
+    """Merge the key `"1"` into 1 if both occur, which happens with clients in different languages."""
     keys = {key for (key,) in combinations(history.columns, "key")}
     numbers = {str(key): key for key in keys if type(key) is int and str(key) in keys}
     if not numbers:
@@ -219,24 +221,24 @@ def _with_one_key(history: History) -> History:
     return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
 
 
-def _spellings(answer: Any) -> Iterator[Any]:
-    """The values that the answer may spell: as a text, a literal, bytes, base64, JSON, or one row of a query."""
+def _spellings(response: Any) -> Iterator[Any]:
+    """Yield possible decodings of a response: a string, a literal, bytes, base64, JSON, or a one-cell query result."""
     from ast import literal_eval
     from binascii import a2b_base64
 
-    if type(answer) is int:
-        yield str(answer)
-    if type(answer) is tuple and len(answer) == 1 and type(answer[0]) is tuple and len(answer[0]) == 1:
-        yield answer[0][0]
-    elif type(answer) is tuple and answer:
+    if type(response) is int:
+        yield str(response)
+    if type(response) is tuple and len(response) == 1 and type(response[0]) is tuple and len(response[0]) == 1:
+        yield response[0][0]
+    elif type(response) is tuple and response:
         with suppress(ValueError, TypeError):
-            yield bytes(answer).decode()
-    if type(answer) is str:
-        yield re.sub(r"^(?:Optional|Some)[(\[]\"?(.*?)\"?[)\]]$", r"\1", answer.strip())
+            yield bytes(response).decode()
+    if type(response) is str:
+        yield re.sub(r"^(?:Optional|Some)[(\[]\"?(.*?)\"?[)\]]$", r"\1", response.strip())
         with suppress(ValueError, SyntaxError, RecursionError, MemoryError, msgspec.DecodeError):
-            found = literal_eval(answer) if answer.startswith(("b'", 'b"', "'")) else msgspec.json.decode(answer)
-            if isinstance(found, dict):
-                yield from (v for n, v in found.items() if len(found) == 1 or n.lower() in ("value", "val", "data"))
-            yield found.decode() if isinstance(found, bytes) else found
+            parsed = literal_eval(response) if response.startswith(("b'", 'b"', "'")) else msgspec.json.decode(response)
+            if isinstance(parsed, dict):
+                yield from (v for n, v in parsed.items() if len(parsed) == 1 or n.lower() in ("value", "val", "data"))
+            yield parsed.decode() if isinstance(parsed, bytes) else parsed
         with suppress(ValueError):
-            yield a2b_base64(answer, strict_mode=True).decode()
+            yield a2b_base64(response, strict_mode=True).decode()

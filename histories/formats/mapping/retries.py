@@ -24,9 +24,9 @@ _FIELDS: Final = ("f", "key", "input", "output", "outcome", "invoked", "complete
 
 
 def with_merged_retries(reading: FieldMapping, table: Table, history: History, rows: Sequence[int]) -> History:
-    """The history with one operation for each request. `rows` has the record of each invocation.
+    """Return the history with one operation per request. `rows` has the table row of each invocation.
 
-    Raises `HistoryError` if different changes have one request id.
+    Raises `HistoryError` if different updates share a request id.
     """
     clients = dict(history.labels.clients)
     ids = request_ids(table, reading.fields["retry"])
@@ -83,16 +83,16 @@ def _rebuilt(
 ) -> History:
     """Number the processes again, because a client whose retry succeeds continues its session."""
     clients, rows = dict(history.labels.clients), [rows[each.index] for each in merged]
-    given: dict[str, Sequence[Any]] = {name: [getattr(each, name) for each in merged] for name in _FIELDS}
-    given["process"] = [clients.get(each.process, each.process) for each in merged]
-    given["line"] = given["last line"] = [table.lines[row] for row in rows]
+    fields: dict[str, Sequence[Any]] = {name: [getattr(each, name) for each in merged] for name in _FIELDS}
+    fields["process"] = [clients.get(each.process, each.process) for each in merged]
+    fields["line"] = fields["last line"] = [table.lines[row] for row in rows]
     events = []
     for number, each in enumerate(merged):
         events.append((each.call, number))
-        if each.completed is not None:  # A timeout has no position of its own.
+        if each.completed is not None:  # A timeout has no position in the event order.
             events.append((each.call if each.return_ is None else each.return_, ~number))
     order = [event for _, event in sorted(events, key=lambda each: each[0])]
-    columns, splits = in_columns(table.source.path, given, order, for_own_model=reading.is_for_own_model)
+    columns, splits = in_columns(table.source.path, fields, order, for_own_model=reading.is_for_own_model)
     warnings = [each for each in history.warnings if FRESH_PROCESSES not in each]
     warnings += [f"retries were merged with their first attempts: {len(history) - len(merged):,}", *splits]
     labels = labels_of(reading, table, layout_of(reading, table), columns.process, rows)

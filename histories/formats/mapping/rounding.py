@@ -1,12 +1,12 @@
-"""Widens the intervals of operations by the rounding of their times.
+"""Widens the intervals of operations to account for rounded timestamps.
 
-Starts and ends that are rounded alike need nothing: rounding keeps their order, and equal times count as concurrent.
-But an end that is computed from a start and a duration has the errors of both, and may lie before the true one:
+Starts and ends with the same rounding need no change: their order is preserved, and equal times count as concurrent.
+But an end computed from a start and a duration has the errors of both, and may precede the true end:
 
     true:      put 10.9 ──────── 12.7      get 12.2 ──── 13.0      concurrent
-    recorded:  put at 10, took 1           get at 12, took 0       one after the other?
+    recorded:  put at 10, took 1           get at 12, took 0       apparently sequential
 
-So the computed end moves outwards by both resolutions. It stops at the next operation of its client, whose order stays.
+The computed end is therefore moved outwards by both resolutions, but not past the client's next operation.
 """
 
 from collections import defaultdict
@@ -28,18 +28,22 @@ from .layout import Layout, layout_of
 TIMES: Final = ("call", "return", "duration")
 
 _SAMPLE: Final = 1000
-"""How many times of a field show its resolution."""
+"""The number of timestamps sampled to find a field's resolution."""
 
 _OTHER_CLOCK: Final = 100
-"""Starts and ends are rounded differently if one resolution is so many times the other. 1 and 1.5 are on one clock."""
+"""Starts and ends are rounded differently if their resolutions differ by this factor. 1 and 1.5 are on one clock."""
 
 _LARGEST: Final = 2**63 - 1
 
 
 class Rounding(Struct, frozen=True):
-    """The calls or the returns, as `moved` says, may be wrong by `slack` nanoseconds, because of these `fields`.
+    """A rounding error that may change the order of events.
 
-    It `is_evident` if the times cannot be exact: an operation took no time, or began before its client was free.
+    Attributes:
+        fields: The rounded fields.
+        moved: The end of each interval that is uncertain: `call` or `return`.
+        slack: The maximum error in nanoseconds.
+        is_evident: Whether the times cannot be exact: an operation took no time, or began before its client was free.
     """
 
     fields: tuple[str, ...]
@@ -68,12 +72,12 @@ def rounding_of_samples(
     is_instant: bool,
     is_crowded: bool,
 ) -> Rounding | None:
-    """The same, from sample `cells` of two of the `TIMES`."""
+    """Like `rounding_of`, but from sample `cells` of two of the `TIMES`."""
     used = [*cells]
     is_real = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
     steps = {}
     for meaning in used:
-        # Final zeros are rounding in 1767607200010000000. In 1000, 2000 and 3000 somebody may have liked round numbers.
+        # Trailing zeros indicate rounding in 1767607200010000000, but 1000, 2000 and 3000 may just be handwritten.
         is_coarse = is_instant if meaning == "duration" else is_crowded
         zeros = SECOND if is_coarse else MILLISECOND if is_real else 1
         step = resolution(cells[meaning], UNITS[reading.units.get(meaning, "ns")], zeros)
@@ -90,7 +94,7 @@ def rounding_of_samples(
 
 
 def widened_layout(reading: FieldMapping, table: Table) -> Layout:
-    """The operations in the table, widened by the fields that the reading calls `rounded`. Raises `HistoryError`."""
+    """Return the layout, widened for the mapping's `rounded` fields. Raises `HistoryError`."""
     layout, fields = layout_of(reading, table), reading.fields.get("rounded")
     if not fields:
         return layout
@@ -103,7 +107,7 @@ def widened_layout(reading: FieldMapping, table: Table) -> Layout:
 
 
 def widened(layout: Layout, clients: Sequence[Any], rounding: Rounding) -> Layout:
-    """The layout with intervals that surely contain the true ones."""
+    """Return the layout with intervals that are guaranteed to contain the true ones."""
     if rounding.moved == "return":
         return replace(layout, completed=_later(clients, layout.invoked, layout.completed, rounding.slack))
     calls = _later(clients[::-1], _mirrored(layout.completed), _mirrored(layout.invoked), rounding.slack)
@@ -116,22 +120,22 @@ def clients_of(reading: FieldMapping, table: Table) -> list[Any]:
 
 
 def spread_over(rows: Sequence[int]) -> Sequence[int]:
-    """The rows whose times show the resolution."""
+    """Return an evenly spaced sample of the rows."""
     return rows[:: len(rows) // _SAMPLE + 1]
 
 
 def _later(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
-    """The ends, later by the slack. A client that may have done one thing at a time was done at its next call."""
-    found: list[Any] = [None if end is None else min(end + slack, _LARGEST) for end in ends]
-    for places in _by_client(clients, calls):
-        in_time = sorted(places, key=calls.__getitem__)
+    """Delay each end by `slack`. If a client may have been sequential, cap each end at its next call."""
+    new_ends: list[Any] = [None if end is None else min(end + slack, _LARGEST) for end in ends]
+    for indices in _by_client(clients, calls):
+        in_time = sorted(indices, key=calls.__getitem__)
         pairs = [(first, second) for first, second in pairwise(in_time) if ends[first] is not None]
         if all(ends[first] - slack <= calls[second] for first, second in pairs):
-            are_lines_in_order = in_time == places  # else they do not tell the order of equal times
+            are_lines_in_order = in_time == indices  # Otherwise, line order cannot break ties.
             for first, second in pairs:
                 if are_lines_in_order or calls[first] < calls[second]:
-                    found[first] = min(found[first], calls[second])
-    return found
+                    new_ends[first] = min(new_ends[first], calls[second])
+    return new_ends
 
 
 def _mirrored(times: Sequence[int | None]) -> list[Any]:
@@ -140,11 +144,11 @@ def _mirrored(times: Sequence[int | None]) -> list[Any]:
 
 
 def _by_client(clients: Sequence[Any], calls: Sequence[int | None]) -> list[list[int]]:
-    places = defaultdict(list)
-    for place, (client, call) in enumerate(zip(clients, calls, strict=True)):
+    indices = defaultdict(list)
+    for index, (client, call) in enumerate(zip(clients, calls, strict=True)):
         if client is not None and call is not None:
-            places[client].append(place)
-    return [*places.values()]
+            indices[client].append(index)
+    return [*indices.values()]
 
 
 def _is_crowded(clients: Sequence[Any], layout: Layout) -> bool:

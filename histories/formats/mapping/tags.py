@@ -1,6 +1,6 @@
-"""Joins the tags that a store gives to its objects with inputs and answers.
+"""Adds object tags, such as ETags, to the inputs and outputs of operations.
 
-This comes last, so that all steps before see plain values.
+This step follows the interpretation of responses, so that the earlier steps see plain values.
 """
 
 from collections.abc import Sequence
@@ -16,22 +16,22 @@ from .conditions import PUTS, tag_of
 
 
 def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
-    """The history with its tags in inputs and answers. `order` has the place of each operation among the cells."""
+    """Return the history with tags in its inputs and outputs. `order` has each operation's index in `cells`."""
     if len(history) != len(order):
         raise cells.table.blame(0, "some operations have no key: with tags, each one needs its key")
     columns, conditions, tags = history.columns, cells.asked("ifmatch"), cells.answered("tag")
     if any("unchanged" in words.values() for words in cells.reading.outcomes.values()):
         rows = zip(cells.meant_endings(), cells.unchanged_tags(), tags, strict=True)
-        tags = [unchanged if meant == "unchanged" else tag for meant, unchanged, tag in rows]
+        tags = [unchanged if ending == "unchanged" else tag for ending, unchanged, tag in rows]
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in each] for each in (columns.input, columns.output))
     is_empty_written = any(
-        given == "" and cells.kinds[place] in PUTS | CONDITIONAL for given, place in zip(inputs, order, strict=True)
+        input_ == "" and cells.kinds[index] in PUTS | CONDITIONAL for input_, index in zip(inputs, order, strict=True)
     )
-    for row, place in enumerate(order):
-        kind, tag = cells.kinds[place], tag_of(tags[place])
-        if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[place])) is not None:
+    for row, index in enumerate(order):
+        kind, tag = cells.kinds[index], tag_of(tags[index])
+        if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[index])) is not None:
             inputs[row] = condition if kind == "delete-if" else (condition, inputs[row])
         if columns.outcome[row]:
             continue
@@ -42,5 +42,5 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         elif kind in PUTS | CONDITIONAL and outputs[row] is not False:
             outputs[row] = None if is_echo or kind == "delete-if" else tag
     numbers: dict[Value, int] = {None: 0}
-    given, answered = (numbered(each, values, numbers) for each in (inputs, outputs))
-    return history.with_columns(replace(columns, input=given, output=answered, values=values))
+    input_, output = (numbered(each, values, numbers) for each in (inputs, outputs))
+    return history.with_columns(replace(columns, input=input_, output=output, values=values))

@@ -1,4 +1,4 @@
-"""The objects that URLs name: by their paths, and by parameters such as `?key=a`."""
+"""Identifies the object that a URL refers to, from its path and parameters such as `?key=a`."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -32,7 +32,6 @@ def holds_urls(field: str, cells: Iterable[Any]) -> bool:
 
 
 def parse(text: str) -> Url:
-    """The parts of a URL."""
     path, _, query = re.sub(r"^\w+://[^/?]*", "", text).partition("?")
     parameters = [(each.partition("=")[0], each) for each in query.split("&") if each]
     naming = sorted(whole for name, whole in parameters if _names_object(name))
@@ -45,7 +44,7 @@ def _names_object(parameter: str) -> bool:
 
 
 def objects_in(cells: Sequence[Any], functions: Sequence[str]) -> list[Any]:
-    """The object of each request. If each operation has one ending, as in `/kv/a/get`, that is left out."""
+    """Return each request's object. A suffix as in `/kv/a/get` is dropped if each operation always has the same one."""
     urls = {text: parse(text) for text in {*cells} if type(text) is str}
     if all(url.ends_with_operation for url in urls.values()):
         requests = {*zip(functions, cells, strict=True)}

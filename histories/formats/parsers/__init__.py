@@ -1,1 +1,1 @@
-"""Texts that hold records: EDN, lines of JSON, tables, logs, and what programs print."""
+"""Parsers that turn text into records: EDN, JSON, YAML, tables, logs and printed data structures."""

@@ -30,7 +30,7 @@ from ...operation import Value
 from .lines import shorten
 
 Form: TypeAlias = Any
-"""What is on the right side of the table above."""
+"""A parsed EDN value: any type in the right column of the table above."""
 
 MAX_DEPTH: Final = 200
 MAX_DIGITS: Final = 4300
@@ -44,7 +44,7 @@ class Keyword(str):
 
 
 class Tagged(NamedTuple):
-    """A form with a tag: that of `#inst "1985"` is `#inst`."""
+    """A tagged form. The tag of `#inst "1985"` is `#inst`."""
 
     tag: str
     form: Form
@@ -57,10 +57,10 @@ class CutOffError(HistoryError):
 
 
 def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
-    """The forms of the text, each with the line (from 1) on which it begins.
+    """Yield each top-level form with the line (from 1) on which it starts.
 
-    If the first of them is a vector or a list, its elements stand in place of it, and nothing may follow. Raises
-    `HistoryError` with path, line and reason; `CutOffError` if the text ends inside a form.
+    If the first form is a vector or a list, yield its elements instead; nothing may follow it. Raises `HistoryError`
+    with the path, line and reason, or `CutOffError` if the text ends inside a form.
     """
     reader, line, counted = _Reader(path, 1, text, spreads=True), 1, 0
     for form in reader.until(""):
@@ -70,18 +70,18 @@ def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
 
 
 def read(path: str, line: int, text: str) -> list[Form]:
-    """The forms of a text that stands on that line of the file. Raises `HistoryError`."""
+    """Parse all forms of a text that starts on `line` of the file. Raises `HistoryError`."""
     return [*_Reader(path, line, text).until("")]
 
 
 def first(path: str, line: int, text: str) -> tuple[Form, str]:
-    """The first form of such a text, and what follows it; None of an empty text. Raises `HistoryError`."""
+    """Return the first form and the remaining text, or `(None, "")` if there is none. Raises `HistoryError`."""
     reader = _Reader(path, line, text)
     return next(((form, text[next(reader.tokens).start() :]) for form in reader.until("")), (None, ""))
 
 
 def write(value: Value) -> str:
-    """The value in EDN, on one line. `read` gives an equal one."""
+    """Format the value as one line of EDN, which `read` parses to an equal value."""
     if isinstance(value, str):
         return f'"{value.translate(_ESCAPES)}"'
     if isinstance(value, tuple):
@@ -102,18 +102,21 @@ _TOKENS: Final = re.compile(
     """,
     re.DOTALL | re.VERBOSE,
 )
-"""What is between tokens is white space. Nothing is ever tried twice, so that hostile text takes no longer."""
+"""Only whitespace separates tokens. Possessive quantifiers prevent backtracking on hostile input."""
 
 
 class _Reader:
-    """Builds forms from the tokens of a text. The last outermost form began at the place `begin`."""
+    """Builds forms from tokens. `begin` is the offset of the latest top-level form."""
 
     def __init__(self, path: str, line: int, text: str, *, spreads: bool = False) -> None:
         self.path, self.line, self.text, self.spreads = path, line, text, spreads
         self.tokens, self.begin = _TOKENS.finditer(text), 0
 
     def until(self, closing: str | None, depth: int = 0) -> Iterator[Form]:
-        """The forms up to this token. After a tag it is None, because a form has to follow."""
+        """Yield forms until the `closing` token.
+
+        It is "" for the end of the text, and None where a form must follow.
+        """
         for token in self.tokens:
             word = token[0]
             if not depth:
@@ -146,7 +149,7 @@ class _Reader:
                 raise self.fault(error, token.start(), is_cut_off=is_last and closing != "") from None
 
     def fault(self, why: object, place: int, *, is_cut_off: bool = False) -> HistoryError:
-        """The error for what is wrong at this place."""
+        """Build the error for a problem at the offset `place`."""
         line, begun = (self.line + self.text.count("\n", 0, each) for each in (place, self.begin))
         if not is_cut_off:
             return HistoryError(f"not EDN: {why}", self.path, line)
@@ -157,7 +160,7 @@ class _Reader:
 
 
 def _collection(opening: str, items: list[Form]) -> Form:
-    """The form that consists of these."""
+    """Build a tuple, frozenset or dict, depending on the opening bracket."""
     if opening in ("(", "["):
         return tuple(items)
     if opening == "#{":
@@ -203,10 +206,10 @@ _STRING: Final = re.compile(r'"(?:[^"\\]++|\\(?:[trnbf\\"0-3]|[4-7](?![0-7]{2})|
 
 @lru_cache(1 << 14)
 def _atom(token: str) -> Form:
-    """The value of the token; `_NO_ATOM` of a bracket, a tag or a comment. Raises `ValueError` if it is malformed."""
+    """Parse a token. Return `_NO_ATOM` for a bracket, tag or comment. Raises `ValueError` if it is malformed."""
     begin = token[:1]
     if "1" <= begin <= "9" and token.isdecimal() and token.isascii() and len(token) < MAX_DIGITS:
-        return int(token)  # as most are: times, which never come again
+        return int(token)  # Fast path for timestamps, which always miss the cache.
     if begin.isdigit() or (begin in "+-" and token[1:2].isdigit()):
         return _number(token)
     if begin == '"':
@@ -232,7 +235,7 @@ def _number(token: str) -> Form:
 
 
 def _string(token: str) -> str:
-    """The text without quotation marks and escapes. Pairs of surrogates, as Java has them, are joined."""
+    """Unquote and unescape a string literal, joining Java's surrogate pairs."""
     if not _STRING.fullmatch(token):
         raise ValueError(f"the string {shorten(token)} is unterminated or has an unknown escape")
     if "\\" not in token:

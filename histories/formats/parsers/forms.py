@@ -1,7 +1,7 @@
-"""Forms of EDN, and what JSON has for them, as values of histories.
+"""Converts parsed EDN and JSON to history values.
 
-Keywords and symbols become strings, without the colon; sets become sorted lists, maps sorted lists of pairs, and tagged
-forms pairs of tag and value.
+Keywords and symbols become strings, without the colon. Sets become sorted lists, maps become sorted lists of pairs, and
+tagged forms become (tag, value) pairs.
 """
 
 from collections.abc import Iterable
@@ -38,35 +38,35 @@ def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
 
 
 def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
-    """The record in a map with Jepsen's fields. `stated` marks an answer that was given as `:output`.
+    """Convert a map with Jepsen's fields to a record. `stated` marks a response that came from `:output`.
 
     Raises `HistoryError`.
     """
-    found: dict[str, Any] = {}
+    record: dict[str, Any] = {}
     for name, value in fields.items():
-        if ours := FIELDS.get(name):
-            found[ours] = value if type(value) in ATOMS else value_of(value)
-    found["type"] = found.pop("outcome", None) or found.get("type")
-    if type(fields.get(":value")) is Keyword and found["type"] in ("fail", "info") and found.get("error") is None:
-        found["error"] = found["value"]
-    if ":output" in fields and found["type"] != "invoke":
-        found |= {"value": value_of(fields[":output"]), "stated": True}
-    if ":what" in fields and found.get("process") == "nemesis":
+        if field := FIELDS.get(name):
+            record[field] = value if type(value) in ATOMS else value_of(value)
+    record["type"] = record.pop("outcome", None) or record.get("type")
+    if type(fields.get(":value")) is Keyword and record["type"] in ("fail", "info") and record.get("error") is None:
+        record["error"] = record["value"]
+    if ":output" in fields and record["type"] != "invoke":
+        record |= {"value": value_of(fields[":output"]), "stated": True}
+    if ":what" in fields and record.get("process") == "nemesis":
         event = {name: value_of(fields.get(f":{name}")) for name in NemesisEvent.__struct_fields__}
         try:
-            found["value"] = msgspec.convert(event | {"time": 0, "targets": event["targets"] or ()}, NemesisEvent)
+            record["value"] = msgspec.convert(event | {"time": 0, "targets": event["targets"] or ()}, NemesisEvent)
         except msgspec.ValidationError as error:
             raise HistoryError(f"invalid nemesis event: {error}") from None
-    return found
+    return record
 
 
 def text_of(value: Value) -> str:
-    """What people are to read: a string as it stands, anything else in EDN."""
+    """Format a value for display: a string unchanged, and anything else as EDN."""
     return value if isinstance(value, str) else write(value)
 
 
 def key_of(value: Value) -> Value:
-    """The value as a key, in which truths and fractions are texts: Python takes 1, 1.0 and True for the same."""
+    """Normalize a key. Booleans and floats become strings, because Python treats 1, 1.0 and True as equal."""
     if isinstance(value, bool | float):
         return write(value)
     return tuple(map(key_of, value)) if isinstance(value, tuple) else value
@@ -78,8 +78,8 @@ def are_steps(value: Any) -> bool:
 
 
 def _sorted(values: Iterable[Value]) -> tuple[Value, ...]:
-    found = list(values)
+    items = list(values)
     try:
-        return tuple(sorted(found))  # type: ignore[type-var]
+        return tuple(sorted(items))  # type: ignore[type-var]
     except TypeError:
-        return tuple(sorted(found, key=repr))
+        return tuple(sorted(items, key=repr))

@@ -1,4 +1,4 @@
-"""A file that is being read, with the line number at hand for whoever finds a fault, and the words for such faults."""
+"""Tracks the current line while a file is parsed, and formats parse errors and warnings."""
 
 import re
 from codecs import utf_8_decode
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     RawValue: TypeAlias = Value
 else:
     RawValue = bool | int | float | str | list[Any] | None
-"""A value as it is decoded, still with lists, and anything in them: `History.from_events` checks and converts it."""
+"""A decoded value that may still contain lists of anything. `History.from_events` validates and converts it."""
 
 Record: TypeAlias = dict[str, Any]
 Row = TypeVar("Row")
@@ -32,14 +32,14 @@ class Source:
         self.path, self.data, self.number = path, data, number
         self.warnings: list[str] = []
         self.spellings: dict[int, dict[str, str]] = {}
-        """By line and field, the texts that were typed as a fraction, a truth or null, which lost their spelling."""
+        """Line -> field -> the original text of a cell that was parsed as, for example, a float, a boolean or null."""
         self.torn: HistoryError | None = None
-        """The error of a last record that was left out. It counts if the record was a whole operation."""
+        """The error for a truncated last record that was skipped. It is raised if records are whole operations."""
 
     def lines(self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
-        """The decoded lines of JSON from line `first` on, without blank ones. Raises `HistoryError`.
+        """Yield the decoded non-blank JSON lines, starting at line `first`. Raises `HistoryError`.
 
-        A last line that is no JSON, as a kill in the middle of a write leaves it, is left out with a warning.
+        A truncated last line, as left by a process that was killed while writing, is skipped with a warning.
         """
         lines = self.data.rstrip(b"\r\n").split(b"\n")
         for self.number, line in enumerate(in_time(lines[first - 1 :]), first):
@@ -60,20 +60,22 @@ class Source:
             raise self.blame(f"{_NO_TEXT}: save it as UTF-8") from None
 
     def note_spellings(self, texts: Iterable[tuple[str, str]], record: Record) -> None:
-        """Keep the texts of the record that is being read which its values do not show."""
-        found = {n: text for n, text in texts if text and not text.isdecimal() and type(record.get(n, "")) is not str}
-        if found:
-            self.spellings[self.number] = found
+        """Save the original text of the current record's cells, where parsing may have lost it."""
+        spellings = {
+            n: text for n, text in texts if text and not text.isdecimal() and type(record.get(n, "")) is not str
+        }
+        if spellings:
+            self.spellings[self.number] = spellings
 
     def refuse(self, why: str, *, is_torn: bool) -> None:
-        """Raises `HistoryError` for the record that is being read. A torn one is left out with a warning instead."""
+        """Raise `HistoryError` for the current record or, if it is truncated (`is_torn`), only warn."""
         if not is_torn:
             raise self.blame(why) from None
         self.torn = self.blame(why)
         self.warnings.append(f"line {self.number}, the last, is truncated and was ignored: {why}")
 
     def blame(self, reason: str) -> HistoryError:
-        """An error with this reason, which names the file and the line that is being read."""
+        """Build an error that names the file and the current line."""
         return HistoryError(reason, self.path, self.number)
 
 
@@ -88,7 +90,7 @@ def connect_errors(count: int) -> list[str]:
 
 
 def shorten(token: str) -> str:
-    """The token as it may stand in a message: printable, and short."""
+    """Escape and truncate a token for use in a message."""
     return token[:30].encode("unicode_escape").decode() + "…" * (len(token) > 30)
 
 
@@ -110,8 +112,8 @@ def describe(error: Exception, data: bytes) -> str:
     if isinstance(error, msgspec.ValidationError):
         sentence, _, field = str(error).removeprefix("Object contains ").removeprefix("Object ").partition(" - at `$")
         return f"field `{field.lstrip('.')}: {sentence}" if field else sentence
-    try:  # asked again, because decoders differ in how they say these two
-        json.loads(text := utf_8_decode(data, None, False)[0])  # the last letter may be cut off
+    try:  # Parse again with `json`, because decoders report bad UTF-8 and truncation differently.
+        json.loads(text := utf_8_decode(data, None, False)[0])  # The last character may be truncated.
     except UnicodeDecodeError:
         return _NO_TEXT
     except UNDECODABLE as found:

@@ -1,10 +1,10 @@
-"""Records among other words: objects of JSON, structures as programs print them, or pairs of name and value.
+"""Extracts records from log text: JSON objects, printed data structures, or `name=value` pairs.
 
     2024-05-01 12:00:00,123 INFO client-1: {"op": "write", "value": 3}
     time=2024-05-01T12:00:00Z level=info msg=done op=write value=3
     [Done(client=1, op='write', value=3), Done(client=2, op='read', value=3)]
 
-A line may hold several records, and a record may go on for several lines. The other words are its field `logged`.
+A line may hold several records, and a record may span lines. The surrounding text becomes the field `logged`.
 """
 
 import json
@@ -18,27 +18,27 @@ from .lines import UNDECODABLE, Record, Source, describe, left_out
 from .tables import cell_of, header_of, nested, value_of
 
 LOOKED_AT: Final = 500
-"""How many lines show whether there are records in a log."""
+"""The number of lines searched for records when detecting a log."""
 
 _FEWEST: Final = 3
-"""How many pairs of name and value make a record."""
+"""The fewest `name=value` pairs that form a record."""
 
 _OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')(?![^"'\n]*["']\s*[,}])""")
-"""How an object begins. In a cell of a table it stands in quotation marks, or has two of them. A set is none."""
+"""Matches the start of an object, but not a set, or an object in a table cell (quoted, or with doubled quotes)."""
 
 LOGGED: Final = re.compile(
     rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""
 )
 PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.BEGIN.pattern})")
-"""Finds a line's end or a record's start. In a log of objects or pairs, other structures and quotes are words."""
+"""Both match a line's end or a record's start. `LOGGED` treats other structures and quoted values as plain text."""
 
 _JOINED: Final = re.compile(
     rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.BEGIN.pattern}"
 )
-"""How a text begins that has several printed records in one line, or one in several lines."""
+"""Matches the start of a text with several printed records per line, or with records that span lines."""
 
 _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
-"""How a list of records opens. The words before it are about the list, and not about its first record."""
+"""Matches the opening of a list of records. The text before it describes the list, not its first record."""
 
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
@@ -68,33 +68,33 @@ def _is_header(first: str, row: str) -> bool:
 
 
 def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Record]:
-    """The records. While one is looked at, `source.number` is its line. Other lines are left out, with a warning.
+    """Yield the records, setting `source.number` to each one's line. Other lines are skipped with a warning.
 
-    Raises `HistoryError` for a record that cannot be read, unless it is in the last line.
+    Raises `HistoryError` for a malformed record, unless it is a truncated last line.
     """
     text = printed.with_literals(text.rstrip())
-    others, at, source.number = [], 0, 1
-    while at < len(text):
+    skipped_lines, offset, source.number = [], 0, 1
+    while offset < len(text):
         try:
-            found, end = in_line(text, at, notation)
+            parsed, end = in_line(text, offset, notation)
         except UNDECODABLE as error:
-            why = describe(error, text[at:].encode()) if isinstance(error, json.JSONDecodeError) else str(error)
+            why = describe(error, text[offset:].encode()) if isinstance(error, json.JSONDecodeError) else str(error)
             why = describe(error, b"") if isinstance(error, RecursionError) else why
-            source.refuse(why, is_torn="\n" not in text[at:] and len(notation.findall(text, at)) <= _FEWEST + 1)
+            source.refuse(why, is_torn="\n" not in text[offset:] and len(notation.findall(text, offset)) <= _FEWEST + 1)
             break
-        if len(found) == 1 and notation is LOGGED:
-            source.note_spellings(_PAIR.findall(text, at, end), found[0])
-        yield from found
-        if not found and (not at or text[at - 1] == "\n") and re.search(r"[\w\0]", text[at:end]):
-            others.append(source.number)
-        source.number, at = source.number + text.count("\n", at, end), end
-    source.warnings += left_out(others)
+        if len(parsed) == 1 and notation is LOGGED:
+            source.note_spellings(_PAIR.findall(text, offset, end), parsed[0])
+        yield from parsed
+        if not parsed and (not offset or text[offset - 1] == "\n") and re.search(r"[\w\0]", text[offset:end]):
+            skipped_lines.append(source.number)
+        source.number, offset = source.number + text.count("\n", offset, end), end
+    source.warnings += left_out(skipped_lines)
 
 
 def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple[list[Record], int]:
-    """The records from here to the end of the line, and the place after it; of printed ones only the first.
+    """Parse from the offset `at` to the end of the line, and return the records and the next offset.
 
-    Raises one of `UNDECODABLE`.
+    With `PRINTED`, stop after the first record. Raises one of `UNDECODABLE`.
     """
     objects: list[Record] = []
     words, start, is_list = "", at, False
@@ -102,17 +102,17 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
         if not begin["record"]:
             words, at = words + text[at : begin.end()], begin.end()
             continue
-        before, shown = text[at : begin.start()], printed.BEGIN.match(text, begin.start())
-        if shown or not begin[0].endswith('"'):
-            found, at = printed.inside(text, begin.start() + 1, shown["sign"] if shown else ":")
+        before, printed_start = text[at : begin.start()], printed.BEGIN.match(text, begin.start())
+        if printed_start or not begin[0].endswith('"'):
+            parsed, at = printed.inside(text, begin.start() + 1, printed_start["sign"] if printed_start else ":")
         else:
-            found, at = _from_json(text, begin.start())
+            parsed, at = _from_json(text, begin.start())
         is_list |= _LIST.search(before[-100:]) is not None
         if notation is PRINTED:
-            return [_logged("" if is_list else before) | found], at
+            return [_logged("" if is_list else before) | parsed], at
         name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
         words += before.removesuffix(name[0]) if name else before
-        objects += [{name[1]: found}] if name else [found] if isinstance(found, dict) else []
+        objects += [{name[1]: parsed}] if name else [parsed] if isinstance(parsed, dict) else []
     end = text.find("\n", at) + 1 or len(text)
     words += text[at:end].rstrip("\n")
     words = " ".join(each[0] for each in _PAIR.finditer(words)) if is_list else words
@@ -120,7 +120,7 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
 
 
 def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Record]:
-    """The records of a line, each with the pairs and words around it. Objects with other fields are parts of one."""
+    """Combine a line's objects with the surrounding pairs and text. Objects with different fields are merged."""
     texts = _PAIR.findall(words)
     names = [name for name, _ in texts]
     are_several = len(names) - len({*names}) >= _FEWEST
@@ -128,7 +128,7 @@ def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Re
     pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
     if are_several:  # each record begins with the same name
         first = next(name for name in names if names.count(name) > 1)
-        begins = [place for place, name in enumerate(names) if name == first]
+        begins = [index for index, name in enumerate(names) if name == first]
         objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
         pairs = pairs[: begins[0]]
     fields = nested(dict(pairs))

@@ -18,17 +18,17 @@ from .tables import value_of
 
 _NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=:(?!\d\d:\d\d)|=)|"\w+"(?=\s*=>))\s*"""
 BEGIN: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
-"""How a record begins, and the sign after its names. JSON has names in quotation marks, and EDN a colon before them."""
+"""Matches the start of a record, capturing the separator after a field name. It excludes JSON and EDN names."""
 
 _ESCAPED: Final = {"n": "\n", "r": "\r", "t": "\t"}
 
 _COLLECTIONS: Final = words("set frozenset list tuple deque array")
-"""What Python calls lists that it prints with their names."""
+"""Python collections whose repr includes the type name."""
 
 
 @lru_cache
 def _tokens(sign: str) -> re.Pattern[str]:
-    """What records consist of that have this sign after the names of their fields."""
+    """Return the tokenizer for records that separate field names from values with `sign`."""
     before, after = {"=": ("(?<!=)", "(?!=)"), ":": (r"(?<!\w:)", "(?!:)")}.get(sign, ("", ""))
     return re.compile(
         rf"""\s*(?P<comma>,\s*)?(?:
@@ -43,22 +43,22 @@ def _tokens(sign: str) -> re.Pattern[str]:
 
 
 def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
-    """The value in the brackets that open before this place, and the place after them. Raises `ValueError`."""
+    """Parse the bracket that opens just before `at`. Return its value and the next offset. Raises `ValueError`."""
     fields: dict[str, Any] = {}
-    others: list[Any] = []
+    items: list[Any] = []
     name, is_list = None, text[at - 1] == "["
     while token := _tokens(sign).match(text, at):
         at = token.end()
-        mentioned = token["name"] and token["name"].strip("'\":")
-        if (token["close"] == "]" and not is_list) or (mentioned and mentioned == next(iter(fields), None)):
+        field_name = token["name"] and token["name"].strip("'\":")
+        if (token["close"] == "]" and not is_list) or (field_name and field_name == next(iter(fields), None)):
             break  # the list around the record ends, or the next record has begun
         if token["close"]:
-            return fields or others or ([] if token["close"] in ("]", ">>") else None), at
-        if mentioned:
-            name, fields[mentioned] = mentioned, ""  # as Go prints a text that nobody set
+            return fields or items or ([] if token["close"] in ("]", ">>") else None), at
+        if field_name:
+            name, fields[field_name] = field_name, ""  # Go prints nothing for an empty string.
         elif not name:
             value, at = _value(text, token, sign)
-            others.append(value)
+            items.append(value)
         elif fields[name] != "" and not token["text"] and ("\n" in token[0] or BEGIN.match(text, at - 1)):
             break  # a second value for this name belongs to the next record
         elif token["word"] and fields[name] != "" and not token["comma"]:  # a text with blanks in Go
@@ -69,7 +69,7 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
 
 
 def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
-    """The value that begins with the token, and the place after it."""
+    """Parse the value that starts with the token, and return it with the next offset."""
     if not token["open"]:
         return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
     inner, kind = BEGIN.match(text, token.end() - 1), token["kind"]
@@ -90,12 +90,12 @@ def unquoted(literal: str) -> str:
 
 
 def with_literals(text: str) -> str:
-    """The text with the constants and dates that Python has printed in quotation marks. Lines with JSON stay."""
+    """Rewrite the reprs of Python enums and datetimes as string literals. Lines with JSON are unchanged."""
 
-    def literal(shown: re.Match[str]) -> str:
-        if not shown["date"]:
-            return repr(shown["name"]) if shown["name"] else shown[0]
-        return "'{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}'".format(*map(int, re.findall(r"\d+", shown["date"])), *[0] * 6)
+    def literal(match: re.Match[str]) -> str:
+        if not match["date"]:
+            return repr(match["name"]) if match["name"] else match[0]
+        return "'{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}'".format(*map(int, re.findall(r"\d+", match["date"])), *[0] * 6)
 
     return re.sub(
         r'(?m)^.*\{".*|<(?P<name>[\w.]+): [^<>\n]*>|datetime\.datetime\((?P<date>\d[\d, ]*)[^()]*\)', literal, text

@@ -1,4 +1,4 @@
-"""Records of a file, whatever holds them: JSON Lines, an array, an object around it, YAML, a log, a table."""
+"""Reads records from any container: JSON Lines, a JSON array or enclosing object, YAML, a log or a table."""
 
 import json
 import re
@@ -22,13 +22,13 @@ from .yaml_lists import NotYamlError, documents, is_yaml, may_be_flow
 
 BEGINNING: Final = 50
 SIZE: Final = 1 << 18
-"""How many records, in how many bytes, show what there is in a file."""
+"""The number of records and bytes used to detect a file's content."""
 
 _JSON: Final = re.compile(r"\s*(?:(?:\[\s*)?\{(?!\s*(?:['\w]|:\w+\s*=>|\"\w+\"\s*=>))|\[\s*(?:[\[\]\"]|$))")
-"""How a file of JSON begins, and neither a log nor what programs print."""
+"""Matches the start of JSON, but not of a log or a printed data structure."""
 
 _BEFORE_LIST: Final = r'"\s*:\s*(?=\[\s*\{)'
-"""What stands between the name of a field and a list of objects."""
+"""Matches the text between a field name and a list of objects."""
 
 _decode = msgspec.json.Decoder(dict[str, Any]).decode
 _document = json.JSONDecoder().raw_decode
@@ -36,10 +36,10 @@ _NEXT: Final = re.compile(r"[^\s,]")
 
 
 class Records(Source):
-    """The records in a file, in its order. While one is looked at, `number` is the line on which it begins.
+    """Iterates over a file's records. `number` is the line on which the current record starts.
 
-    A last record without its end is left out with a warning; that of an array never is.
-    Iterating raises `HistoryError` with path, line and reason.
+    A truncated last record is skipped with a warning, except in an array. Iteration raises `HistoryError` with the
+    path, line and reason.
     """
 
     def __iter__(self) -> Iterator[Record]:
@@ -47,17 +47,17 @@ class Records(Source):
 
     @staticmethod
     def rewritten(records: Iterable[Record]) -> Iterator[Record]:
-        """The records with plain fields for their variants, and replaced by any records that they contain."""
+        """Extract nested records, and flatten enum variants into plain fields."""
         return map(without_variants, _unfolded(records))
 
     def with_whole_values(self) -> Iterator[Record]:
-        """The records, in which an input or an answer such as `["ok", 5]` is not taken for a variant."""
+        """Yield the records, without treating an input or output such as `["ok", 5]` as a variant."""
         for record in _unfolded(self.as_written()):
             values = (name for name in record if candidate_meanings(str(name)).keys() & {"input", "output", "value"})
             yield without_variants(record) | {name: record[name] for name in values}
 
     def as_written(self) -> Iterator[Record]:
-        """The records as the file has them. No text in a field is taken for further fields or records."""
+        """Return the records as written, without extracting nested records or flattening variants."""
         self.warnings.clear()
         is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
         with suppress(*UNDECODABLE):
@@ -78,14 +78,14 @@ class Records(Source):
 
 
 def beginning(data: bytes) -> list[Record]:
-    """The first records of a file that begins like this; none if it is no file of records."""
-    found: list[Record] = []
+    """Return the first records in the data, or [] if it contains none."""
+    records: list[Record] = []
     text = data[:SIZE].decode(errors="ignore")
     with suppress(HistoryError):
-        found.extend(islice(Records("", text.encode()), BEGINNING))
-    if not found and len(data) > SIZE and (inside := re.search(_BEFORE_LIST, text)):
+        records.extend(islice(Records("", text.encode()), BEGINNING))
+    if not records and len(data) > SIZE and (inside := re.search(_BEFORE_LIST, text)):
         return beginning(text[inside.end() :].encode())
-    return found
+    return records
 
 
 def are_operations(records: Sequence[Record]) -> bool:
@@ -111,12 +111,12 @@ def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
 
 
 def _are(kind: type, value: Any) -> bool:
-    """Whether the value is a list of things of this kind, and not empty."""
+    """Return whether the value is a non-empty list of instances of `kind`."""
     return isinstance(value, list) and bool(value) and all(isinstance(each, kind) for each in value)
 
 
 def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
-    """The records. One that holds others, in a list or in a text such as a line of a log, gives these instead."""
+    """Yield the records, replacing each wrapper with the records in its lists or in its strings, such as log lines."""
     plain: set[tuple[str, ...]] = set()
     for record in records:
         if (names := tuple(record)) in plain:
@@ -141,20 +141,20 @@ def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
 
 
 def _of_json(source: Source, text: str) -> Iterator[Record]:
-    """The records in documents of JSON. If there is only one object, it may be around them, and none itself."""
-    whole: Record = {}
+    """Yield the records in JSON documents. A single top-level object may be a wrapper instead of a record."""
+    document: Record = {}
     with suppress(*UNDECODABLE):
-        whole = json.loads(text) if text.lstrip()[0] == "{" else {}
-    source.number, turned, lists = 1, _turned(whole), [*_lists(whole)]
-    lists = [each for each in lists if are_operations(each[1])] or ([("", turned)] if turned else lists)
-    if not lists or are_operations([{name: value for name, value in whole.items() if not isinstance(value, dict)}]):
+        document = json.loads(text) if text.lstrip()[0] == "{" else {}
+    source.number, table_rows, lists = 1, _turned(document), [*_lists(document)]
+    lists = [each for each in lists if are_operations(each[1])] or ([("", table_rows)] if table_rows else lists)
+    if not lists or are_operations([{name: value for name, value in document.items() if not isinstance(value, dict)}]):
         yield from _documents(source, text, 0)
         return
-    yield from _beside(whole)
+    yield from _beside(document)
     if len(lists) == 1:
         [(name, records)] = lists
-        found = [*re.finditer(f'"{re.escape(name)}{_BEFORE_LIST}', text)]  # read again for the numbers of the lines
-        yield from islice(_documents(source, text, found[0].end()), len(records)) if len(found) == 1 else records
+        matches = [*re.finditer(f'"{re.escape(name)}{_BEFORE_LIST}', text)]  # Parse again, to get line numbers.
+        yield from islice(_documents(source, text, matches[0].end()), len(records)) if len(matches) == 1 else records
         return
     for name, records in lists:
         if not _CLIENT.fullmatch(name) or any("client" in candidate_meanings(field) for field in records[0]):
@@ -164,39 +164,39 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
 
 
 _CLIENT: Final = re.compile(r"(?:[cgpt]|client|process|proc|thread|worker|session|actor)?[ _-]?\d+", re.IGNORECASE)
-"""What lists are called that hold the operations of one client each."""
+"""Matches the name of a list that holds one client's operations."""
 
 
 def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
-    """The objects from this place on, one after the other or in arrays.
+    """Yield the objects from the offset `at`, whether concatenated or in arrays.
 
-    An array may also hold a list of names and then rows, or a list of objects for each client.
+    An array may also hold a header followed by rows, or one list of objects per client.
     """
     header: Sequence[str] = ()
-    in_array, counted, place = False, 0, 0
+    in_array, counted, index = False, 0, 0
     while begin := _NEXT.search(text, at):
         source.number, counted = source.number + text.count("\n", counted, begin.start()), begin.start()
         if begin[0] == ("]" if in_array else "["):
-            in_array, at, header, place = not in_array, begin.end(), (), 0
+            in_array, at, header, index = not in_array, begin.end(), (), 0
             continue
         try:
-            found, at = _document(text, begin.start())
+            item, at = _document(text, begin.start())
         except UNDECODABLE as error:
             why = describe(error, text[begin.start() :].encode())
             source.number = source.number if why == CUT_OFF else getattr(error, "lineno", source.number)
             source.refuse(why, is_torn=why == CUT_OFF and not in_array)
             return
-        if isinstance(found, dict):
-            yield found
-        elif not place and _are(str, found) and len(found) > 2:
-            header = found
-        elif header and isinstance(found, list):
-            yield dict(zip(header, found, strict=False))
-        elif _are(dict, found):
-            yield from ({"client": place, **each} for each in found)
+        if isinstance(item, dict):
+            yield item
+        elif not index and _are(str, item) and len(item) > 2:
+            header = item
+        elif header and isinstance(item, list):
+            yield dict(zip(header, item, strict=False))
+        elif _are(dict, item):
+            yield from ({"client": index, **each} for each in item)
         else:
-            raise source.blame(f"{shorten(json.dumps(found))} is not an object with fields")
-        place += 1
+            raise source.blame(f"{shorten(json.dumps(item))} is not an object with fields")
+        index += 1
     if in_array:
         raise source.blame(CUT_OFF)
 
@@ -214,7 +214,7 @@ def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str,
 
 
 def _turned(document: Record) -> list[Record]:
-    """The rows of a table as pandas writes it, with its header apart or by columns; none if it is no such table."""
+    """Return the rows of a table in pandas' `split` or `columns` orientation, or [] for any other document."""
     names, cells = ([each for each in document.values() if _are(kind, each)] for kind in (str, list))
     if len(names) == len(cells) == 1 and all(len(row) == len(names[0]) for row in cells[0]):
         return [dict(zip(names[0], row, strict=True)) for row in cells[0]]
@@ -225,17 +225,17 @@ def _turned(document: Record) -> list[Record]:
 
 
 def _beside(document: Record) -> list[Record]:
-    """What is said beside the records of a document of what objects held at first."""
-    said = {name: value for name, value in document.items() if normalize_name(name)[0] in RANKS["initial"]}
-    return [said] if said else []
+    """Return the document's initial-value fields as a record, if it has any."""
+    initial = {name: value for name, value in document.items() if normalize_name(name)[0] in RANKS["initial"]}
+    return [initial] if initial else []
 
 
 def _of_yaml(source: Source, text: str) -> Iterator[Record]:
     """The records in documents of YAML. A document is a record itself, or holds lists of them."""
-    found, lines = documents(source, text)
-    for document in found:
+    parsed, lines = documents(source, text)
+    for document in parsed:
         is_map = isinstance(document, dict)
-        if is_map and are_operations([{name: v for name, v in document.items() if not _are(dict, v)}]) and found[1:]:
+        if is_map and are_operations([{name: v for name, v in document.items() if not _are(dict, v)}]) and parsed[1:]:
             lists = [[document]]
         elif is_map:
             yield from _beside(document)

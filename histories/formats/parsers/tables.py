@@ -1,4 +1,4 @@
-"""Records in a table of text: CSV, TSV, and what spreadsheets make of them."""
+"""Parses text tables: CSV, TSV, spreadsheet exports and printed tables."""
 
 import csv
 import re
@@ -18,15 +18,15 @@ from .lines import UNDECODABLE, Record, Source, left_out
 from .times import ROUNDED
 
 NOTHING: Final = words(r"null None none nil NULL NaN nan NA <NA> NaT N/A undefined \N") | {""}
-"""What people and pandas write into a cell that is empty."""
+"""The spellings of an empty cell."""
 
 _LEAST: Final = 3
-"""How many columns a history has at least: who, what and when."""
+"""The fewest columns of a history: the client, the operation and the time."""
 
 _BOXES: Final = str.maketrans("│┆║─═┌┬┐├┼┤└┴┘╞╪╡", "|||--++++++++++++")
 _BOXED: Final = re.compile(r"(?m)^\s*[│║┌├╞─═]")
 _KEPT: Final = 1 << 16
-"""Of how many different cells the values are kept, because most cells come again."""
+"""The size of the cache of parsed cells. Most cells repeat."""
 _LONGEST_CELL: Final = 2**31 - 1
 _COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
 _FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
@@ -34,9 +34,10 @@ _INITIAL: Final = re.compile(r"""(?i)\binitial(?:ly|[ _-]?value|[ _-]?state)?\s*
 
 
 def header_of(text: str) -> tuple[str, int] | None:
-    """The delimiter of the table in the text, and the line (from 0) of its header; None if there is no table.
+    """Return the table's delimiter and its header line (from 0), or None if the text is not a table.
 
-    Lines above it that have fewer cells, such as a title, are no header. A comment is one if data follows, as in numpy.
+    Earlier lines with too few cells, such as a title, are skipped. A comment is the header if data follows, as in
+    NumPy.
     """
     beginning = [*islice(_lines(text), 20)]
     lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
@@ -52,35 +53,36 @@ def header_of(text: str) -> tuple[str, int] | None:
 
 
 def _frequency(delimiter: str, lines: list[str]) -> tuple[int, int]:
-    """In how many lines a delimiter makes enough cells, and how often it is in one line at most.
+    """Score a delimiter: the number of lines that it splits into enough cells, then its highest count in one line.
 
-    A delimiter is in every line. The commas of `values (1, 10), (2, 20)` are many, but only in some lines.
+    A real delimiter is in every line, whereas the many commas of `values (1, 10), (2, 20)` are only in some.
     """
     counts = [line.count(delimiter) for line in lines]
     return sum(count >= _LEAST - 1 for count in counts), max(counts, default=0)
 
 
 def rows(source: Source, text: str) -> Iterator[Record]:
-    """The rows as records, with cells as `value_of` types them. While one is looked at, `source.number` is its line.
+    """Yield the rows as records, parsing cells with `cell_of` and setting `source.number` to each row's line.
 
-    Raises `HistoryError` for a row that is longer than the header, and for a table that was printed in part.
+    Raises `HistoryError` for a row that is longer than the header, and for a table with elided rows.
     """
-    if not (found := header_of(text := text.translate(_BOXES) if _BOXED.search(text[:10_000]) else text)):
+    if not (detected := header_of(text := text.translate(_BOXES) if _BOXED.search(text[:10_000]) else text)):
         return
-    (delimiter, first), lines, comments = found, [*_lines(text)], []
+    (delimiter, first), lines, comments = detected, [*_lines(text)], []
     csv.field_size_limit(_LONGEST_CELL)
-    if said := _INITIAL.search("".join(lines[:first])):
-        yield {"initial": value_of(said[1])}
+    if initial := _INITIAL.search("".join(lines[:first])):
+        yield {"initial": value_of(initial[1])}
     reader = csv.reader(lines[first:], delimiter=delimiter, skipinitialspace=True)
     try:
-        header = next(reader)  # which comes again where files were put together
+        header = next(reader)  # The header may repeat in concatenated files.
         names = [name.strip("# ") for name in header]
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
-            names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
+            names = ["", *filter(None, names)]  # pandas prints an index column without a name.
         has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
         names, typed = _distinct(names, delimiter), _Cells(delimiter)
         for row in reader:
-            if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
+            # A multi-line row may be an unclosed quote, so parse it again strictly.
+            if source.number < first + reader.line_num:
                 next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
             is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
@@ -99,7 +101,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
 
 
 class _Cells(dict[str, Any]):
-    """The values of the texts in a table's cells. `spelled` has the texts of fractions, truths and null."""
+    """A cache of parsed cells. `spelled` collects the texts whose spelling is lost, such as floats and null."""
 
     def __init__(self, delimiter: str) -> None:
         self.delimiter = delimiter
@@ -107,7 +109,7 @@ class _Cells(dict[str, Any]):
 
     def __missing__(self, text: str) -> Any:
         value = cell_of(text, self.delimiter)
-        if isinstance(value, list | dict):  # no two records share one
+        if isinstance(value, list | dict):  # Mutable values must not be shared between records.
             return value
         if text and not text.isdecimal() and not isinstance(value, str):
             self.spelled.add(text)
@@ -138,23 +140,23 @@ def _lines(text: str) -> Iterator[str]:
 
 
 def _distinct(names: list[str], delimiter: str) -> list[str]:
-    """The names of the columns, each different, so that no column hides another one.
+    """Make the column names unique, so that no column hides another.
 
-    Columns without a name are read too, but for the numbers of the rows at the left and the edges of a printed table.
+    Unnamed columns get names too, except for a leading index column and the borders of a printed table.
     """
-    found: list[str] = []
-    for place, name in enumerate(names):
-        is_edge = delimiter in " |" or not any(names[:place])
-        found.append(f"column {place + 1}" if (name in found if name else not is_edge) else name)
-    return found
+    unique_names: list[str] = []
+    for index, name in enumerate(names):
+        is_edge = delimiter in " |" or not any(names[:index])
+        unique_names.append(f"column {index + 1}" if (name in unique_names if name else not is_edge) else name)
+    return unique_names
 
 
 def cell_of(text: str, delimiter: str = ",") -> Any:
-    """The value in a cell. A table cannot tell "5" from 5, so texts in lists and maps are typed as cells are."""
-    found = value_of(text, delimiter)
-    if type(found) is dict:
-        return {name: _typed(each) for name, each in found.items()}
-    return [*map(_typed, found)] if type(found) is list else found
+    """Parse a cell. A table cannot distinguish "5" from 5, so digit strings in lists and maps become numbers too."""
+    value = value_of(text, delimiter)
+    if type(value) is dict:
+        return {name: _typed(each) for name, each in value.items()}
+    return [*map(_typed, value)] if type(value) is list else value
 
 
 def _typed(value: Any) -> Any:
@@ -162,27 +164,28 @@ def _typed(value: Any) -> Any:
 
 
 def nested(row: Record) -> Record:
-    """The row with records in it, where columns are called as pandas calls the fields of those: `args.value`."""
-    found: Record = {}
+    """Expand dotted column names, such as pandas' `args.value`, into nested records."""
+    record: Record = {}
     for name, value in row.items():
         *outer, last = name.split(".")
         if outer and value is None:
             continue
-        held = found
+        parent = record
         for each in outer:
-            if held.get(each) is None:
-                held[each] = {}
-            if not isinstance(held := held[each], dict):
+            if parent.get(each) is None:
+                parent[each] = {}
+            if not isinstance(parent := parent[each], dict):
                 return row
-        if value is not None or last not in held:
-            held[last] = value
-    return found
+        if value is not None or last not in parent:
+            parent[last] = value
+    return record
 
 
 def value_of(cell: str, delimiter: str = ",") -> Any:
-    """The value that a text stands for: null, a truth, a number (an integer if it is whole), a list, or the text."""
+    """Parse a cell as null, a boolean, a number (an integer if it is whole), a collection, or otherwise a string."""
     is_integer = len(cell) < 19 and cell.isdecimal() and cell.isascii() and cell[0] != "0"
-    return int(cell) if is_integer else _value_of(cell, delimiter)  # times seldom come again, so they are not kept
+    # Timestamps rarely repeat, so integers bypass the cache.
+    return int(cell) if is_integer else _value_of(cell, delimiter)
 
 
 @lru_cache(1 << 16)

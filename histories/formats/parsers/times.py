@@ -1,4 +1,4 @@
-"""Times as recorders write them: numbers of any unit, and dates."""
+"""Parses timestamps and durations: numbers in any unit, and dates."""
 
 import re
 from collections.abc import Collection
@@ -18,20 +18,20 @@ _DATE: Final = re.compile(
         (?:[.,](\d{1,9})\d*)? \s*([AP]M)? \s*(Z|[+-]\d\d(?::?\d\d)?)? (?:\s.*)?""",
     re.IGNORECASE | re.VERBOSE,
 )
-"""A time of day, after a date with the year first, or with points, which has the day first."""
+"""A time of day, optionally after a year-first date or a dotted day-first date."""
 
 _EITHER: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
-"""A date of which nobody can tell whether the day or the month is first."""
+"""A date in which the day and the month are ambiguous."""
 
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
-"""What spreadsheets write for a large number in a narrow column."""
+"""The scientific notation that spreadsheets use for a large number in a narrow column."""
 
 _SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)? ?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
 _LONG: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
 _NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
 FASTEST: Final = 2_000
-"""How many nanoseconds there are at least between two events of a history, on average."""
+"""The smallest plausible average gap between events, in nanoseconds."""
 
 
 def is_time(value: Any) -> bool:
@@ -43,77 +43,79 @@ def is_time(value: Any) -> bool:
 
 
 def _number(value: Any) -> Any:
-    """The number in a text, as JavaScript writes one that is too large for it; anything else as it is."""
+    """Parse a numeric string, which is how JavaScript writes large numbers. Return other values unchanged."""
     if not isinstance(value, str) or not _NUMBER.fullmatch(value):
         return value
     return float(value) if "." in value else int(value)
 
 
 def zone_of(time: Any) -> int | None:
-    """The nanoseconds by which a date or a time of day is ahead of UTC; None for any other time."""
+    """Return the UTC offset of a date or time of day in nanoseconds, or None for other timestamps."""
     parts = _DATE.fullmatch(time.upper()) if isinstance(time, str) else None
     return _of_date("00:00") - _of_date(f"00:00{parts[7] or ''}") if parts else None
 
 
 def never_came(time: Any) -> bool:
-    """Whether the value stands for an end that never came: null, -1, the largest number, or `timeout`."""
+    """Return whether the value is a placeholder for a missing end time: null, -1, the largest integer, or `timeout`."""
     if isinstance(time, str) and not time[:1].isdigit():
         return time.lower().lstrip("+") in ("inf", "infinity", "never") or known_meaning(time) not in (None, "ok")
     return time in (None, -1, 2**63 - 1, 2**64 - 1, inf, "0001-01-01T00:00:00Z") or time != time
 
 
 def is_since_1970(time: Any, unit: str) -> bool:
-    """Whether the time is a date, or a time of our days in this unit."""
-    return not isinstance(found := _number(time), int | float) or found * UNITS[unit] >= SECOND * SECOND
+    """Return whether the time is a date, or large enough to be a Unix time (2001 or later) in this unit."""
+    return not isinstance(number := _number(time), int | float) or number * UNITS[unit] >= SECOND * SECOND
 
 
 def is_recent(time: Any, unit: str) -> bool:
     """Whether the number, counted from 1970 in this unit, lies between the years 2017 and 2033."""
-    return isinstance(found := _number(time), int | float) and 1.5e18 <= found * UNITS[unit] < 2e18
+    return isinstance(number := _number(time), int | float) and 1.5e18 <= number * UNITS[unit] < 2e18
 
 
 def unit_of(times: Collection[Any], count: int | None = None) -> str:
-    """The unit of these times, where nothing says it. They may be a sample of `count` times, with the extremes.
+    """Guess the unit of these times. They may be a sample of `count` times that includes the extremes.
 
-    Integers are nanoseconds, and others seconds, unless they look like times since 1970 in another unit: as
-    nanoseconds, they would also follow each other faster than anybody can record them. Raises `HistoryError` for times
-    in several units, or of two days that do not say which.
+    Integers are nanoseconds and fractions are seconds, unless they look like Unix times in another unit. For integers,
+    this also requires that they would be implausibly dense as nanoseconds. Raises `HistoryError` for mixed units, and
+    for times of day that cross midnight.
     """
     hours = [int(hour[1]) for time in times if isinstance(time, str) and (hour := re.match(r"(\d\d?):", time))]
     if any(earlier - later > 12 for earlier, later in pairwise(hours)):
         raise HistoryError("the timestamps cross midnight but have no date: add one")
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
-    is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)  # no seconds, even with a point
+    # Such numbers are too large for seconds, even if they are written as floats.
+    is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)
     has_fractions = float in map(type, numbers) and not is_whole
     return unit_between(min(numbers), max(numbers), count or len(numbers), fractions=has_fractions)
 
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:
-    """The same of so many times, of which some may be fractions."""
+    """Like `unit_of`, given only the range and the number of the times."""
     if SECOND <= least < SECOND * SECOND <= largest:
         raise HistoryError(f"times are in different units: {least} and {largest}")
-    for size, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):  # our days lie between the size and twice that
+    # Current Unix times lie between `size` and twice that.
+    for size, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):
         if size <= least <= largest < 2 * size and (fractions or largest - least < FASTEST * count):
             return unit
     return "s" if fractions else "ns"
 
 
 def nanoseconds(time: Any, unit: int) -> int:
-    """The time in nanoseconds. Raises `HistoryError` if it is none, or has more than 64 bits."""
+    """Convert a timestamp to nanoseconds. Raises `HistoryError` if it is invalid or exceeds 64 bits."""
     time = _number(time)
     if type(time) is int or (type(time) is float and isfinite(time)):
-        found = int(time // 1) * unit + round(time % 1 * unit)
+        time_ns = int(time // 1) * unit + round(time % 1 * unit)
     elif isinstance(time, str):
-        found = span(time, unit) if _SPAN.fullmatch(time) else _of_date(time)
+        time_ns = span(time, unit) if _SPAN.fullmatch(time) else _of_date(time)
     else:
         raise HistoryError(f"{time!r} is not a timestamp")
-    if not -(2**63) <= found < 2**63:
+    if not -(2**63) <= time_ns < 2**63:
         raise HistoryError(f"the time {time} does not fit in 64 bits")
-    return found
+    return time_ns
 
 
 def span(duration: Any, unit: int) -> int:
-    """How many nanoseconds the duration has: a number of units, or a text such as `1m2.5s` or `0:01:02.5`."""
+    """Convert a duration to nanoseconds: a number of units, or a string such as `1m2.5s` or `0:01:02.5`."""
     text = duration.strip() if isinstance(duration, str) else ""
     text = re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", text) if ":" in text else text
     if not (parts := _SPAN.fullmatch(text)):
@@ -124,16 +126,16 @@ def span(duration: Any, unit: int) -> int:
 
 
 def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
-    """The nanoseconds that the last digit of these times or durations stands for.
+    """Return the value of the last significant digit of these times or durations, in nanoseconds.
 
-    Zeros with which all of them end are no digits, up to a resolution of `zeros` nanoseconds.
+    Trailing zeros that all of them share are not significant, up to a resolution of `zeros` nanoseconds.
     """
     written = min((_last_digit(_number(time), unit) for time in times), default=1)
     common = gcd(*((span(time, unit) + written // 2) // written for time in times))
-    found = written
-    while 10 * found <= (zeros if common else min(zeros, unit)) and common % (10 * found // written) == 0:
-        found *= 10
-    return found
+    step = written
+    while 10 * step <= (zeros if common else min(zeros, unit)) and common % (10 * step // written) == 0:
+        step *= 10
+    return step
 
 
 def _last_digit(time: Any, unit: int) -> int:

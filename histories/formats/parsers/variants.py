@@ -17,19 +17,19 @@ _OPERATION: Final = words(NAMES["f"])
 _TIMES: Final = {*RANKS["call"], *RANKS["return"], *RANKS["time"]} - {*RANKS["output"], *RANKS["input"]}
 _FLAGS: Final = dict.fromkeys(words("ok success succeeded successful"), (False, True))
 _TRUTHS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
-"""What fields say that hold a truth, or 0 or 1 for it."""
+"""The meanings of false (or 0) and true (or 1) in boolean fields."""
 
 _TYPES: Final = words("int long float double string boolean S BOOL")
-"""What values are held by in the JSON of DynamoDB and Avro."""
+"""The type wrappers in the JSON of DynamoDB and Avro."""
 
 _CLOCK: Final = re.compile(
     r"(?i)(epoch_?|tv_?)?sec(ond)?s?(_since_epoch)? (tv_?)?n(ano)?s?(ec(ond)?)?s?(_since_epoch)?"
 )
-"""The names of the two numbers of a clock."""
+"""Matches the field names of a (seconds, nanoseconds) timestamp."""
 
 
 def without_variants(record: Record) -> Record:
-    """The record with the name of each variant as a field of its own."""
+    """Return the record with its variants converted to plain fields."""
     names = _telling(tuple(record))
     if not SCALARS.issuperset(map(type, record.values())):
         names = [name for name, value in record.items() if type(value) not in SCALARS or name in names]
@@ -41,12 +41,12 @@ def without_variants(record: Record) -> Record:
 
 @lru_cache
 def _telling(names: tuple[str, ...]) -> list[str]:
-    """Those fields in which a text, a truth or a number may be a variant."""
+    """Return the fields in which even a scalar may need converting."""
     return [name for name in names if normalize_name(str(name))[0] in _OPERATION | _TRUTHS.keys()]
 
 
 def _plain(field: str, value: Any, record: Record) -> Any:
-    """What the value says in a field of this normal name."""
+    """Convert one value. `field` is its normalized field name."""
     if isinstance(value, str):
         return _call(value, record) if field in _OPERATION and not value.isalpha() else value
     if isinstance(value, dict):
@@ -54,7 +54,7 @@ def _plain(field: str, value: Any, record: Record) -> Any:
             return untyped
         return _variant(field, *next(iter(value.items()))) if [*map(type, value)] == [str] else value
     match value:
-        case ["ok" | "error" as kind, held]:  # as Erlang answers
+        case ["ok" | "error" as kind, held]:  # an Erlang result tuple
             return {"value" if kind == "ok" else "error": held}
         case [f, *args] if field in _OPERATION and isinstance(f, str) and operation(f) in OPERATIONS:
             return {"op": f, "args": args}
@@ -68,41 +68,47 @@ def _plain(field: str, value: Any, record: Record) -> Any:
 
 
 def _call(text: str, record: Record) -> Any:
-    """An operation with its arguments, as in `SET x 3` or `write(3)`; the text itself if it is none.
+    """Split a call such as `SET x 3` or `write(3)` into a name and arguments. Return other text unchanged.
 
-    Beside a field for the value, `get and set` and `write more` are names of two or three words.
+    If the record has a separate value field, `get and set` and `write more` are multi-word names.
     """
     f, *args = re.findall(r"[^\s(),]+", text) or [""]
     if operation(f) not in OPERATIONS or not re.search(r"\w(?:\(|\s+\S)", text):
         return text
-    given = [value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}]
-    is_other = operation(f) in WRITE_OPS and len(args) == 1 and any(each not in (None, *args) for each in given)
-    is_name = given and "".join(text.split()).isalpha() and (is_other or operation(text) in OPERATIONS)
+    recorded_values = [
+        value for name, value in record.items() if candidate_meanings(str(name)).keys() & {"input", "value"}
+    ]
+    is_other = (
+        operation(f) in WRITE_OPS and len(args) == 1 and any(each not in (None, *args) for each in recorded_values)
+    )
+    is_name = recorded_values and "".join(text.split()).isalpha() and (is_other or operation(text) in OPERATIONS)
     return text if is_name else {"op": f, "args": [*map(value_of, args)]}
 
 
-def _variant(field: str, name: str, held: Any) -> Any:
-    """What a map with one name says, which may be that of a variant."""
-    is_word = type(held) is str or (type(held) is int and name != "Ok")
-    is_flag = (type(held) is bool and name != "Ok") or (is_word and name.lower() in _FLAGS and known_meaning(held))
+def _variant(field: str, name: str, payload: Any) -> Any:
+    """Convert the single-entry map `{name: payload}`, if it is an enum variant."""
+    is_word = type(payload) is str or (type(payload) is int and name != "Ok")
+    is_flag = (type(payload) is bool and name != "Ok") or (
+        is_word and name.lower() in _FLAGS and known_meaning(payload)
+    )
     if name in ("Some", "Just", "Optional"):  # of Rust, Haskell and Swift
-        return held
-    if (name.endswith(("Ok", "Success")) or name == "ok") and not is_flag:  # `"ok": true` holds no answer
-        return held if isinstance(held, dict) else {"value": held}
+        return payload
+    if (name.endswith(("Ok", "Success")) or name == "ok") and not is_flag:  # `"ok": true` is a flag, not a result.
+        return payload if isinstance(payload, dict) else {"value": payload}
     if name.endswith(("Err", "Error", "Failure")):
-        return {"error": held}
+        return {"error": payload}
     if field in ("event", "type", "kind", "phase") and (
         (opens := normalize_name(name)[0] in INVOKE) or known_meaning(name)
     ):
-        return {"type": name, **without_variants({"op" if opens else "result": held})}
+        return {"type": name, **without_variants({"op" if opens else "result": payload})}
     if field in _OPERATION and operation(name) in OPERATIONS:
-        inputs = held if isinstance(held, dict) else {"args" if isinstance(held, list) else "input": held}
+        inputs = payload if isinstance(payload, dict) else {"args" if isinstance(payload, list) else "input": payload}
         return {"op": name, **inputs}
-    return {name: held}
+    return {name: payload}
 
 
 def _without_type(value: Any) -> Any:
-    """The value without the objects in it that only say a type, as MongoDB's do, or have the two numbers of a clock."""
+    """Unwrap type wrappers such as MongoDB's, and convert (seconds, nanoseconds) objects to nanoseconds."""
     if not isinstance(value, dict):
         return value
     match [*value.items()]:

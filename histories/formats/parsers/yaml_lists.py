@@ -1,4 +1,4 @@
-"""Records in YAML: a list of maps, which may stand inside maps, or a map in each document."""
+"""Parses YAML records: a list of maps, possibly nested in other maps, or one map per document."""
 
 import re
 from typing import Any, Final
@@ -35,7 +35,7 @@ def is_yaml(text: str) -> bool:
 
 
 def may_be_flow(text: str) -> bool:
-    """Whether the text begins like records in the brackets of YAML, which some languages print too."""
+    """Return whether the text starts like records in YAML's flow style, which some languages also print."""
     return _FLOW.match(text[:_LOOKED_AT]) is not None
 
 
@@ -46,26 +46,30 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
     """
     import yaml  # slow to load
 
-    found: list[Any] = []
+    parsed: list[Any] = []
     lines: dict[int, int] = {}
-    begun: list[tuple[Any, list[Any]]] = []
-    items = found
+    open_collections: list[tuple[Any, list[Any]]] = []
+    items = parsed
     try:
         for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
             if isinstance(event, yaml.ScalarEvent):
-                is_name = begun and len(items) % 2 == 0 and isinstance(begun[-1][0], yaml.MappingStartEvent)
+                is_name = (
+                    open_collections
+                    and len(items) % 2 == 0
+                    and isinstance(open_collections[-1][0], yaml.MappingStartEvent)
+                )
                 items.append(event.value if event.style or is_name else _plain(event.value))
                 continue
             source.number = event.start_mark.line + 1 if event.start_mark else 0
             if isinstance(event, yaml.AliasEvent):
                 raise source.blame("YAML aliases are not supported: expand them, or save the history as JSON")
             if isinstance(event, yaml.CollectionStartEvent):
-                if len(begun) >= MAX_DEPTH:
+                if len(open_collections) >= MAX_DEPTH:
                     raise source.blame(f"nested deeper than {MAX_DEPTH}: use flatter values")
-                begun.append((event, items))
+                open_collections.append((event, items))
                 items = []
             elif isinstance(event, yaml.CollectionEndEvent):
-                (start, outer), value = begun.pop(), items
+                (start, outer), value = open_collections.pop(), items
                 items = outer
                 items.append(value if isinstance(event, yaml.SequenceEndEvent) else _map(value, start.tag))
                 lines[id(items[-1])] = start.start_mark.line + 1
@@ -73,11 +77,11 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
         mark = getattr(error, "problem_mark", None)
         why = f"not YAML: {getattr(error, 'problem', None) or error}"
         raise NotYamlError(why, source.path, mark.line + 1 if mark else source.number) from None
-    return found, lines
+    return parsed, lines
 
 
 def _map(items: list[Any], tag: str | None) -> Record | list[Any]:
-    """The map of names and values that alternate. A set is written as a map without values."""
+    """Build a map from alternating names and values. YAML writes a set as a map without values."""
     names = [*map(str, items[::2])]
     if tag == "tag:yaml.org,2002:set":
         return [*map(_plain, names)]

@@ -1,4 +1,4 @@
-"""Gives numbers to the processes and the values of recorded operations, and so puts these into columns."""
+"""Builds `Columns` from recorded operations by assigning process numbers and interning values."""
 
 from array import array
 from collections import Counter
@@ -27,14 +27,17 @@ def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
 
 
 def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: str) -> Columns:
-    """The columns with new values in one. They are converted from its own, or from those in the `sources`."""
-    alike, first = kinds(*(getattr(columns, each) for each in sources or [name]))
+    """Replace column `name` with `convert` applied to the `sources` columns, or by default to that column.
+
+    `convert` is called once per distinct combination of arguments.
+    """
+    row_groups, first = kinds(*(getattr(columns, each) for each in sources or [name]))
     new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
     numbers, values = take_rows(getattr(columns, name), first), [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
-    for place, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
-        numbers[place] = number
-    return replace(columns, **{name: take_rows(numbers, alike)}, values=values)
+    for group, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
+        numbers[group] = number
+    return replace(columns, **{name: take_rows(numbers, row_groups)}, values=values)
 
 
 def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
@@ -42,7 +45,7 @@ def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
 
 
 def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
-    """The warnings that operations got new process numbers. Each reason has a count, a first line and its process."""
+    """Return the warnings about reassigned processes. Each argument is (count, first line, that line's process)."""
     both = {AFTER_UNKNOWN: after_unknown, "while their process had another one open": while_open}
     text = "operations invoked {} {}: {}, the first on line {}, of process {}"
     return [text.format(reason, FRESH_PROCESSES, *split) for reason, split in both.items() if split[0]]
@@ -57,14 +60,19 @@ def in_columns(
     *,
     for_own_model: bool = False,
 ) -> tuple[Columns, list[str]]:
-    """The operations in the `order` of a `Layout`, and warnings. Raises `HistoryError` for anything that is no value.
+    """Build the columns, and return them with warnings. Raises `HistoryError` for an invalid value.
 
-    `given` has a list for each field of `Operation` but the positions, and for `line` and `last line`. `idle` clients
-    did nothing. If a client `gives_up`, its operation without a completion does not count as open.
+    An integer client keeps its number, and named clients get the numbers after the largest. An operation gets a new
+    process if its client's previous one is still pending or is indeterminate. This never adds an ordering constraint.
+    After an indeterminate lock operation, the client keeps its process, because that identifies the holder.
 
-    A client keeps its number if it is an integer; names get the numbers after the largest. An operation that is invoked
-    while the last one is open, or after one of unknown outcome, goes onto a fresh process. That never adds an order
-    between operations. The holder of a lock stays who it is, but `for_own_model` no name marks a lock.
+    Args:
+        path: The file, for error messages.
+        given: A list for each field of `Operation` except the positions, and for `line` and `last line`.
+        order: The event order, as in `Layout`.
+        idle: Clients without operations.
+        gives_up: Whether an operation without a completion counts as abandoned, rather than pending.
+        for_own_model: If true, no operation name is treated as a lock.
     """
     client, f, outcome, ended, line = (given[name] for name in ("process", "f", "outcome", "completed", "line"))
     names = dict.fromkeys((*client, *idle))
@@ -92,14 +100,14 @@ def in_columns(
     values, numbers = list[Value]([None]), {None: 0}
 
     def column(name: str) -> "array[int]":
-        known, found = len(values), numbered([*map(given[name].__getitem__, rows)], values, numbers)
+        known, cells = len(values), numbered([*map(given[name].__getitem__, rows)], values, numbers)
         for number in (each for each in range(known, len(values)) if type(values[each]) not in ATOMS):
             try:
                 values[number] = to_value(values[number])
             except HistoryError as error:
                 lines = given["last line"] if name == "output" else line
-                raise HistoryError(error.reason, path, lines[rows[found.index(number)]]) from None
-        return found
+                raise HistoryError(error.reason, path, lines[rows[cells.index(number)]]) from None
+        return cells
 
     columns = Columns(
         process=array("q", map(process.__getitem__, rows)),

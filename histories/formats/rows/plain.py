@@ -1,7 +1,7 @@
-"""Plain files, which native code reads an order of magnitude faster than Python.
+"""Reads *plain* files with native code, an order of magnitude faster than Python.
 
-A file is plain if no line is torn, nothing is against the rules, and processes have numbers. Any other file is read
-record by record. So errors are reported in one place, with and without native code.
+A file is plain if it has no truncated lines or invalid events, and its processes are numbers. All other files are read
+record by record in Python, so errors are reported in one place.
 """
 
 from array import array
@@ -28,7 +28,7 @@ NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, Recur
 _SCALAR: Final[Any] = bool | int | float | str | None
 _ROWS: Final[Any] = _SCALAR | tuple[_SCALAR | tuple[_SCALAR, ...], ...]
 _SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_ROWS, ...], ...]]
-"""A list of values at most as deep as the rows of a scan in a transaction. The decoder makes their tuples quickly."""
+"""A list of values nested at most as deeply as a transaction's scan rows. It decodes directly to tuples."""
 
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
@@ -37,7 +37,7 @@ def read(format: str, data: bytes, begin: int = 0) -> Any:
 
 
 def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
-    """The operations and the other lines from that place on, in our own format; None if not all are plain."""
+    """Read our own format from the offset `begin`. Return the columns and the other lines, or None if not plain."""
     with suppress(*NOT_PLAIN):
         if (raw := read("ours", data, begin)) and has_texts(columns := to_columns(raw)):
             for number in distinct(columns.key):
@@ -47,7 +47,7 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 
 
 def to_columns(raw: Sequence[bytes]) -> Columns:
-    """The columns that native code gave, with the values that their numbers stand for. Raises one of `NOT_PLAIN`."""
+    """Build `Columns` from the native reader's raw arrays. Raises one of `NOT_PLAIN`."""
     fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), decoded_values(raw[-1])]
     return Columns(*fields)
 
@@ -62,9 +62,9 @@ def decoded_values(json: bytes) -> list[Any]:
 
 
 def others(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
-    """The lines that are about something else than operations."""
-    places = array("q", raw[-2])
-    return [data[begin:end] for begin, end in zip(places[::2], places[1::2], strict=True)]
+    """Return the lines that are not operation events."""
+    offsets = array("q", raw[-2])
+    return [data[begin:end] for begin, end in zip(offsets[::2], offsets[1::2], strict=True)]
 
 
 def has_texts(columns: Columns) -> bool:

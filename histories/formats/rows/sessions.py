@@ -1,7 +1,7 @@
-"""Lets the session of a client go on after a read of unknown outcome.
+"""Keeps a client's session intact across an indeterminate read.
 
-A process ends with an operation of unknown outcome, so its client goes on as a fresh process. But a read changes
-nothing, and session guarantees should span it. So the read takes the fresh process, and the client keeps its own:
+An indeterminate operation ends its process, and the client continues as a new one. But a read changes nothing, so
+session guarantees should span it. The read is therefore moved to the new process, and the client keeps the old one:
 
     before:  process 0: read 1, read (timeout)    process 7: read null
     after:   process 0: read 1, read null         process 7: read (timeout)
@@ -21,47 +21,48 @@ from .numbering import AFTER_UNKNOWN
 
 
 def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
-    """The history in which no read ends a session. `names` has the usual name of each operation."""
+    """Reassign processes so that no read ends a session. `names` has the kind of each operation name."""
     columns, clients = history.columns, dict(history.labels.clients)
     if not any(AFTER_UNKNOWN in each for each in history.warnings):
         return history
     unknown = rows_with(columns.outcome, {OUTCOMES.index("info")})
-    reading = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in ONLY_READING}
-    if not (reads := [row for row in unknown if columns.f[row] in reading]):
+    read_ids = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in ONLY_READING}
+    if not (reads := [row for row in unknown if columns.f[row] in read_ids]):
         return history
-    halves = array("i", columns.process.tobytes())  # native passes take 32 bits, and a process has 64
-    places, first_rows = kinds(halves[::2], halves[1::2])
+    # Native column functions take 32-bit numbers, but processes have 64 bits.
+    halves = array("i", columns.process.tobytes())
+    process_indices, first_rows = kinds(halves[::2], halves[1::2])
     begins = {columns.process[row]: row for row in first_rows}
     successors = _successors(columns.process, begins, clients, reads)
     session = {each: each for each in begins}
     for row, successor in successors.items():
         session[successor] = session[columns.process[row]]
-    process = _spread([*session.values()], places)
+    process = _spread([*session.values()], process_indices)
     for row, successor in successors.items():
         process[row] = successor
     warnings = [each for each in history.warnings if len(reads) < len(unknown) or AFTER_UNKNOWN not in each]
     return history.with_columns(replace(columns, process=process)).with_warnings(warnings)
 
 
-def _spread(numbers: list[int], places: "array[int]") -> "array[int]":
-    """The number at each of these places, as a column of 64 bits."""
-    halves, found = array("i", array("q", numbers).tobytes()), array("i", [0]) * (2 * len(places))
-    found[::2], found[1::2] = take_rows(halves[::2], places), take_rows(halves[1::2], places)
-    return array("q", found.tobytes())
+def _spread(numbers: list[int], indices: "array[int]") -> "array[int]":
+    """Return `numbers[i]` for each index, as a 64-bit column."""
+    halves, result = array("i", array("q", numbers).tobytes()), array("i", [0]) * (2 * len(indices))
+    result[::2], result[1::2] = take_rows(halves[::2], indices), take_rows(halves[1::2], indices)
+    return array("q", result.tobytes())
 
 
 def _successors(
     process: "array[int]", begins: Mapping[int, int], clients: Mapping[int, int | str], rows: list[int]
 ) -> dict[int, int]:
-    """For each of the rows, the next process that its client begins, if any. `begins` has their first rows."""
+    """Map each row to the next process that its client starts, if any. `begins` has each process's first row."""
     waiting = defaultdict[int | str, deque[int]](deque)
     for each in begins:
         waiting[clients.get(each, each)].append(each)
-    found = {}
+    successors = {}
     for row in rows:
         later = waiting[clients.get(process[row], process[row])]
         while later and begins[later[0]] <= row:
             later.popleft()
         if later:
-            found[row] = later.popleft()
-    return found
+            successors[row] = later.popleft()
+    return successors

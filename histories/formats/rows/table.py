@@ -15,7 +15,7 @@ from ..vocabulary import is_blank
 T = TypeVar("T")
 _WIDEST: Final = 60
 _DEEPEST: Final = 6
-"""A map with more names, or inside more maps, is a value and no part of the record."""
+"""A map with more keys than this, or nested more deeply, is a value and is not split into columns."""
 
 
 class Table:
@@ -41,16 +41,16 @@ class Table:
                     self._spread(f"{field}.", [each if type(each) is dict else {} for each in column])
 
     def __contains__(self, field: str) -> bool:
-        outer, _, place = field.rpartition(".")
-        return field in self.raw or (place.isdecimal() and outer in self.raw)
+        outer, _, index = field.rpartition(".")
+        return field in self.raw or (index.isdecimal() and outer in self.raw)
 
     def column(self, field: str, used: Collection[str] = ()) -> list[Any]:
-        """The values of a field; `args.0` is the first of a list. A map is null if a field in it is `used`."""
+        """Return a field's values. `args.0` is a list's first element. A map is null if one of its fields is `used`."""
         require_time(len(self.lines))
         if field not in self.raw:
-            outer, _, place = field.rpartition(".")
+            outer, _, index = field.rpartition(".")
             lists = (each if type(each) is tuple else (each,) for each in self.column(outer))
-            return [each[int(place)] if int(place) < len(each) else None for each in lists]
+            return [each[int(index)] if int(index) < len(each) else None for each in lists]
         column = self.raw[field]
         if self.types[field] <= (SCALARS | {tuple} if self.format.startswith("jepsen") else SCALARS):  # values already
             return column
@@ -61,11 +61,11 @@ class Table:
 
     def first(self, fields: Sequence[str], used: Collection[str] = ()) -> list[Any]:
         """For each record, the value of the first of the fields that has one."""
-        found = self.column(fields[0], used) if fields else [None] * len(self.lines)
+        values = self.column(fields[0], used) if fields else [None] * len(self.lines)
         for field in fields[1:]:
-            both = zip(found, self.column(field, used), strict=True)
-            found = [other if other is not None and is_blank(each) else each for each, other in both]
-        return found
+            both = zip(values, self.column(field, used), strict=True)
+            values = [other if other is not None and is_blank(each) else each for each, other in both]
+        return values
 
     def joined(self, fields: Sequence[str]) -> list[Any]:
         """For each record, the values of all the fields: a tuple if there are several."""
@@ -81,7 +81,7 @@ class Table:
         return [noted.get(line, {}).get(field) or (str(v) if type(v) in (int, str) else "") for line, v in both]
 
     def keep_text(self, fields: Iterable[str], text: str) -> None:
-        """Take the cells with this text for that text, and not for the number or the null that it looks like."""
+        """Keep cells with this spelling as strings, instead of the number or null that they were parsed as."""
         for field in filter(self.raw.__contains__, fields):
             both = zip(self.spelled(field), self.raw[field], strict=True)
             self.raw[field] = [text if spelled == text else value for spelled, value in both]
@@ -89,7 +89,7 @@ class Table:
         self._kept.clear()
 
     def kept(self, key: object, compute: Callable[[], T]) -> T:
-        """A result that is computed once for each key, because inference and application both need it."""
+        """Cache `compute()` by key, because both inference and mapping need the result."""
         if repr(key) not in self._kept:
             self._kept[repr(key)] = compute()
         return cast(T, self._kept[repr(key)])

@@ -43,26 +43,26 @@ def assembled(reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selec
     ordered = _reader.order_operations(clients, calls, returns, lines, outcomes, keeps_process)
     if ordered is None:
         raise NeedsGeneralReaderError("an operation without a start, or a huge client number")
-    places, process, call, return_ = map(array, "iqii", ordered[:4])
+    call_order, process, call, return_ = map(array, "iqii", ordered[:4])
     splits, coarse, continued = ordered[4:]
-    del ordered, clients, calls, returns  # before the values take their memory
+    del ordered, clients, calls, returns  # Free this memory before the values are decoded.
 
     numbers, values = filled(templates, shapes, scan, timeline)
     columns = Columns(
         process=process,
-        **{name: take_rows(numbers.pop(name), places) for name in [*numbers]},
-        outcome=take_rows(outcomes, places),
+        **{name: take_rows(numbers.pop(name), call_order) for name in [*numbers]},
+        outcome=take_rows(outcomes, call_order),
         call=call,
         return_=return_,
-        invoked=take_rows(timeline.invoked, places),
-        completed=take_rows(completed, places),
+        invoked=take_rows(timeline.invoked, call_order),
+        completed=take_rows(completed, call_order),
         values=values,
-        lines=(take_rows(lines, places), take_rows(timeline.at_completion(scan.lines), places)),
+        lines=(take_rows(lines, call_order), take_rows(timeline.at_completion(scan.lines), call_order)),
     )
     named_splits = [(number, line, names.get(client, client)) for number, line, client in splits]
     warnings = [*excerpt.source.warnings, *cells.layout.warnings, *split_warnings(*named_splits)]
     history = History.from_columns(_normalized(columns, cells), faults_in(cells), warnings, coarse=bool(coarse))
-    stated = take_rows(array("B", templates["stated"]), take_rows(shapes, places))
+    stated = take_rows(array("B", templates["stated"]), take_rows(shapes, call_order))
     history = with_value_conventions(cells, history, stated)
     require(malformed_comparison(reading, history) is None, "a malformed compare-and-set")
     labels = labels_of(reading, excerpt, cells.layout, (), ())

@@ -82,7 +82,7 @@ def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[
         return
     doubtful = []
     for meaning, column in endings:
-        doubtful += [place for place, said in zip(places, column, strict=True) if not _is_success(meaning, said)]
+        doubtful += [place for place, token in zip(places, column, strict=True) if not _is_success(meaning, token)]
     for field in Evidence(cells, ()).message_fields:
         yield field, [*places] if "remark" in candidate_meanings(field) else doubtful
 
@@ -92,9 +92,9 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
     endings = [*cells.endings()]
     if not endings:
         return
-    for (flag, key), meant in options.items():
+    for (flag, key), user_meaning in options.items():
         is_success = flag == "answers" and known_meaning(key.rpartition(":")[2].strip('"')) == "ok"
-        require(not is_success or meant == "ok", "an option may be for a status or for a response")
+        require(not is_success or user_meaning == "ok", "an option may be for a status or for a response")
     evidence = Evidence(cells, ())
     responses = zip(cells.kinds, cells.outputs(), strict=True)
     reads_text = [kind in READ_OPS and type(output) is str and not is_blank(output) for kind, output in responses]
@@ -106,18 +106,18 @@ def require_decided_statuses(cells: Cells, options: Options) -> None:
     ]
     for meaning, column in (*endings, *remarks):
         proven = {*compress(column, evidence.proven)}
-        undecided = {said for said in {*compress(column, reads_text)} - proven if known_meaning(said) != "ok"}
+        undecided = {token for token in {*compress(column, reads_text)} - proven if known_meaning(token) != "ok"}
         if meaning == "outcome":
             unread = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven
-            undecided |= {said for said in unread if not known_meaning(said) and not is_negative(said)}
+            undecided |= {token for token in unread if not known_meaning(token) and not is_negative(token)}
         require(
-            all(("answers", option_token(said)) in options for said in undecided), "a status that values may explain"
+            all(("answers", option_token(token)) in options for token in undecided), "a status that values may explain"
         )
     require(any(evidence.proven) or not (any(reads_text) and evidence.message_fields), "a field may hold messages")
 
 
-def _is_success(meaning: str, said: object) -> bool:
-    return is_blank(said) if meaning == "error" else known_meaning(said) == "ok"
+def _is_success(meaning: str, token: object) -> bool:
+    return is_blank(token) if meaning == "error" else known_meaning(token) == "ok"
 
 
 def _numbers(scan: Scan, cells: "array[int]") -> list[float]:

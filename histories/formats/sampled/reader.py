@@ -1,4 +1,4 @@
-"""The steps of reading a file by a sample. The result equals that of the general reader, including its questions."""
+"""Reads a file using a sample. The result equals the general reader's, including its ambiguities."""
 
 from contextlib import suppress
 from typing import Final

@@ -108,11 +108,11 @@ class Scan:
         """Decode these cells. Raises one of `NOT_PLAIN` for a malformed one."""
         values = decoded_values(_reader.cells_as_json(self.data, self._spans, self.types, cells, not self.delimiter))
         if self.delimiter:
-            for place in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
-                text = values[place]
+            for index in rows_with(take_rows(self.types, cells), {CellType.IRREGULAR}):
+                text = values[index]
                 if text not in self._csv_values:
                     self._csv_values[text] = to_value(cell_of(text.strip(), self.delimiter))
-                values[place] = self._csv_values[text]
+                values[index] = self._csv_values[text]
         return values
 
     def by_value(self, column: "array[int]") -> "array[int]":
@@ -131,8 +131,8 @@ class Scan:
         categories = take_rows(array("i", CellType), array("i", self.types))
         irregular = rows_with(self.types, {CellType.IRREGULAR})
         numbers: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
-        found = map(_category, irregular, self.values(irregular))
-        scatter(categories, irregular, array("i", [numbers.setdefault(each, len(numbers) + 1) for each in found]))
+        labels = map(_category, irregular, self.values(irregular))
+        scatter(categories, irregular, array("i", [numbers.setdefault(each, len(numbers) + 1) for each in labels]))
         return categories
 
 

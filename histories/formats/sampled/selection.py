@@ -50,7 +50,7 @@ class Selection:
             self._add_rare_values(field)
 
     def rows(self) -> list[int]:
-        """The rows of the sample, including all records that are no operations."""
+        """Return the rows of the sample, including all records that are not operations."""
         timeline, places = self._timeline, array("i", self.places)
         rows = {
             *take_rows(timeline.invocations, places),

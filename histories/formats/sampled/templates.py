@@ -31,7 +31,7 @@ VALUE_COLUMNS: Final = ("f", "key", "input", "output", "node", "error")
 
 
 class _Placeholder(str):
-    """The name of a field, in place of its value in an invocation. As a string, it passes for any value."""
+    """A field name that substitutes for the field's value in an invocation. Being a string, it is a valid value."""
 
     __slots__ = ()
 
@@ -40,7 +40,7 @@ class _Placeholder(str):
 
 
 class _CompletionPlaceholder(_Placeholder):
-    """The same in a completion event."""
+    """A placeholder for a value in a completion event."""
 
     __slots__ = ()
 
@@ -48,7 +48,7 @@ class _CompletionPlaceholder(_Placeholder):
 def templates_of(
     reading: FieldMapping, excerpt: Excerpt, timeline: Timeline, selection: Selection
 ) -> dict[str, Sequence[Any]]:
-    """For each field of an operation, its template for each shape. `stated` marks outputs from a field of their own."""
+    """Return each operation field's template for each shape. `stated` marks outputs from a separate field."""
     record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
     records, layout = list[Record](), Layout()
     for place in selection.examples:
@@ -70,7 +70,7 @@ def templates_of(
 def filled(
     templates: Mapping[str, Sequence[Any]], shapes: "array[int]", scan: Scan, timeline: Timeline
 ) -> "tuple[dict[str, array[int]], list[Value]]":
-    """The `VALUE_COLUMNS` of all operations, and the values that their numbers stand for."""
+    """Return the `VALUE_COLUMNS` of all operations, and the value table that they index."""
     filler = _Filler(scan, timeline, shapes)
     columns = {name: filler.column(templates[name]) for name in VALUE_COLUMNS}
     # Only the cells in use are decoded, and not those of fields such as request ids.
@@ -97,30 +97,30 @@ class _Filler:
     def column(self, templates: Sequence[Any]) -> "array[int]":
         constants = [None if [*_placeholders_in(each)] else to_value(each) for each in templates]
         column = take_rows(numbered(constants, self.values, self._numbers), self._shapes)
-        alike = defaultdict(set)
+        shapes_by_template = defaultdict(set)
         for shape, template in enumerate(templates):
             if [*_placeholders_in(template)]:
-                alike[repr(template)].add(shape)
-        for shapes in alike.values():
-            places = rows_with(self._shapes, shapes)
-            scatter(column, places, self._cells(templates[min(shapes)], places))
+                shapes_by_template[repr(template)].add(shape)
+        for shapes in shapes_by_template.values():
+            indices = rows_with(self._shapes, shapes)
+            scatter(column, indices, self._cells(templates[min(shapes)], indices))
         return column
 
-    def _cells(self, template: Any, places: "array[int]") -> "array[int]":
+    def _cells(self, template: Any, indices: "array[int]") -> "array[int]":
         if isinstance(template, _Placeholder):
             is_completion = isinstance(template, _CompletionPlaceholder)
             rows = self._timeline.completions if is_completion else self._timeline.invocations
-            return take_rows(self._scan.column(template), take_rows(rows, places))
-        combination, first = kinds(*(self._cells(each, places) for each in _placeholders_in(template)))
-        tuples = [*self._instances(template, take_rows(places, first))]
+            return take_rows(self._scan.column(template), take_rows(rows, indices))
+        combination, first = kinds(*(self._cells(each, indices) for each in _placeholders_in(template)))
+        tuples = [*self._instances(template, take_rows(indices, first))]
         return take_rows(numbered(tuples, self.values, self._numbers), combination)
 
-    def _instances(self, template: Any, places: "array[int]") -> Iterable[Any]:
+    def _instances(self, template: Any, indices: "array[int]") -> Iterable[Any]:
         if isinstance(template, _Placeholder):
-            return self._scan.values(self._cells(template, places))
+            return self._scan.values(self._cells(template, indices))
         if type(template) is tuple and template:
-            return zip(*(self._instances(part, places) for part in template), strict=True)
-        return repeat(template, len(places))
+            return zip(*(self._instances(part, indices) for part in template), strict=True)
+        return repeat(template, len(indices))
 
 
 def _with_placeholders(record: Record, kind: type[_Placeholder], literal: Container[str], prefix: str = "") -> Record:

@@ -25,7 +25,7 @@ class Timeline(Struct, frozen=True):
     incomplete: "array[int]"
     """The places of the invocation events that have no completion."""
     other_rows: "array[int]"
-    """The records that are no operations, such as faults."""
+    """The records that are not operations, such as faults."""
     unsorted_rows: Sequence[int] = ()
     """Two events whose lines are not in time order, if there are any."""
 
@@ -52,7 +52,7 @@ def timeline_of(scan: Scan, reading: FieldMapping, format: str) -> Timeline:
 
 
 def positions(count: int) -> "array[int]":
-    """Times that stand for the order of the lines."""
+    """Return synthetic timestamps that represent line order."""
     return array("q", range(count))
 
 
