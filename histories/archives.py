@@ -1,4 +1,4 @@
-"""Histories in archives, zip or tar: their paths go on inside, as in `store.zip/etcd/latest/history.edn`."""
+"""Reads histories from zip and tar archives, with paths such as `store.zip/etcd/latest/history.edn`."""
 
 import os
 import re
@@ -15,18 +15,18 @@ if TYPE_CHECKING:
 _ZIP: Final = (b"PK\x03\x04", b"PK\x05\x06")
 _PACKED: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")
 _USTAR: Final = slice(257, 262)
-"""Where a tar says that it is one."""
+"""The position of the magic bytes in a tar header."""
 
 _SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.opendocument\.spread|Index/Document\.iwa"
 _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
-"""How a workbook shows in the bytes of a zip archive, and in the names of its files."""
+"""Signatures of a spreadsheet workbook, in the bytes of a zip archive and in its member names."""
 
 _RATIO, _ANY = 200, 64 << 20
-"""A file may unpack to 200 times its size, or to 64 MiB. Real histories are packed to a tenth or a fiftieth."""
+"""A file may expand to 200 times its size, or to 64 MiB. Real histories have compression ratios of 10 to 50."""
 
 
 def require_ratio(size: int, packed: int) -> None:
-    """Raises `HistoryError` if this many bytes are too many to come from so few packed ones."""
+    """Raise `HistoryError` if expanding `packed` bytes to `size` bytes exceeds the decompression limit."""
     if size > max(_ANY, _RATIO * packed):
         raise HistoryError(f"unpacks to more than {_RATIO} times its size: if it is a history, unpack it first")
 
@@ -38,9 +38,9 @@ def is_workbook(data: bytes) -> bool:
 
 
 def members(path: str) -> Sequence[str] | None:
-    """The paths of the files in the archive, sorted; None if the file is no archive, or a workbook.
+    """Return the sorted paths of the archive's files, or None if `path` is not an archive or is a workbook.
 
-    Raises `HistoryError` if it is damaged.
+    Raises `HistoryError` if the archive is damaged.
     """
     if not _is_archive(path):
         return None
@@ -57,7 +57,7 @@ def members(path: str) -> Sequence[str] | None:
 
 
 def around(path: str | os.PathLike[str]) -> str:
-    """The part of the path that exists on disk: the archive that the rest is in, if there is one."""
+    """Return the longest prefix of the path that exists on disk. For an archive member, this is the archive."""
     archive = os.fspath(path)
     while archive and not os.path.exists(archive):
         archive = os.path.dirname(archive)
@@ -66,27 +66,29 @@ def around(path: str | os.PathLike[str]) -> str:
 
 @contextmanager
 def opened(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
-    """The file of that path, which goes on inside an archive; None if there is no such file."""
-    archive = around(path)
-    if not os.path.isfile(archive) or not _is_archive(archive):
+    """Open a file inside an archive. Yield None if it does not exist."""
+    archive_path = around(path)
+    if not os.path.isfile(archive_path) or not _is_archive(archive_path):
         yield None
         return
     from zipfile import ZipFile
 
-    inside = os.path.relpath(os.fspath(path), archive)
-    with _opened(archive) as found:
+    member_name = os.path.relpath(os.fspath(path), archive_path)
+    with _opened(archive_path) as container:
         file: IO[bytes] | None
-        if isinstance(found, ZipFile):
-            names = {os.path.normpath(name): name for name in found.namelist()}
-            file = found.open(names[inside]) if inside in names else None
+        if isinstance(container, ZipFile):
+            names = {os.path.normpath(name): name for name in container.namelist()}
+            file = container.open(names[member_name]) if member_name in names else None
         else:
-            member = next((each for each in _checked(found, archive) if os.path.normpath(each.name) == inside), None)
-            file = None if member is None else found.extractfile(member)
+            member = next(
+                (each for each in _checked(container, archive_path) if os.path.normpath(each.name) == member_name), None
+            )
+            file = None if member is None else container.extractfile(member)
         yield file
 
 
 def _checked(archive: "TarFile", path: str) -> "Iterator[TarInfo]":
-    """The members of a tar. One that unpacks to too much is refused, because to pass it over is to unpack it."""
+    """Yield the members of a tar file. An oversized member is an error, because even skipping it decompresses it."""
     for member in archive:
         try:
             require_ratio(member.size, os.path.getsize(path))
@@ -100,24 +102,24 @@ def _is_archive(path: str) -> bool:
         return False
     try:
         with open(path, "rb") as file:
-            begin = file.read(_USTAR.stop)
+            header = file.read(_USTAR.stop)
     except OSError:
         return False
-    if begin.startswith(_ZIP) or begin[_USTAR] == b"ustar":
+    if header.startswith(_ZIP) or header[_USTAR] == b"ustar":
         return True
-    if not begin.startswith(_PACKED):
+    if not header.startswith(_PACKED):
         return False
     from tarfile import is_tarfile
 
     try:
         return is_tarfile(path)
-    except EOFError:  # it is cut off: then whoever reads it says so
+    except EOFError:  # The file is truncated, which the reader will report.
         return False
 
 
 @contextmanager
 def _opened(path: str) -> "Iterator[ZipFile | TarFile]":
-    """The archive. What goes wrong with it is a `HistoryError`."""
+    """Open the archive, and convert all errors to `HistoryError`."""
     import tarfile
     import zipfile
 
@@ -126,5 +128,5 @@ def _opened(path: str) -> "Iterator[ZipFile | TarFile]":
             yield archive
     except HistoryError:
         raise
-    except Exception as error:  # a compression has its own
+    except Exception as error:  # Each decompressor has its own exception types.
         raise HistoryError(f"the archive cannot be read: {error}", path) from None

@@ -9,12 +9,12 @@ from .operation import Operation
 
 
 def argument_error(takes: str, given: object, instead: str = "") -> UsageError:
-    """The error for an argument of the wrong type: what is taken, what was given, and what to write `instead`."""
+    """Build an error that states the expected argument, the actual type, and what to write `instead`."""
     return UsageError(f"{takes}, not {kind(given)}{instead and f': {instead}'}")
 
 
 def kind(given: object) -> str:
-    """The type of an argument in words: `None`, `a list`, `an int`."""
+    """Describe an argument's type: `None`, `a list`, `an int`."""
     if given is None:
         return "None"
     name = type(given).__name__
@@ -22,7 +22,7 @@ def kind(given: object) -> str:
 
 
 def as_history(given: object) -> str:
-    """How to turn this argument into a history, in words; "" if there is no known way."""
+    """Return advice on converting the argument to a history, or "" if there is none."""
     if isinstance(given, str | bytes | os.PathLike):
         return "use splitbrain.load(path) to read a history file"
     if isinstance(given, Operation):

@@ -1,4 +1,4 @@
-"""Passes over whole columns, which may have millions of rows: natively where there is native code, else in Python."""
+"""Bulk operations on columns with up to millions of rows. Each uses native code if available, and otherwise Python."""
 
 from array import array
 from collections import Counter
@@ -14,63 +14,63 @@ LESS, EQUAL, GREATER = range(3)
 
 
 def distinct(column: "array[int]") -> Set[int]:
-    """The numbers in a column of type `i`, none of which is negative."""
+    """Return the distinct numbers in a column of type `i`. They must not be negative."""
     return frozenset(_reader.distinct(column) if NATIVE else column)
 
 
 def pairs(column: "array[int]", small: "array[int]") -> Mapping[tuple[int, int], int]:
-    """How often each number of a column of type `i` stands beside each of one of type `B`, by first appearance."""
+    """Count the distinct row pairs of an `i` column and a `B` column, in order of first appearance."""
     return dict(_reader.pairs(column, small)) if NATIVE else Counter(zip(column, small, strict=True))
 
 
 def first_overlap(process: "array[int]", call: "array[int]", return_: "array[int]") -> int | None:
-    """The first row whose process had not returned from its last operation when it called."""
+    """Return the first row that was invoked before the previous operation of its process returned, or None."""
     if NATIVE:
-        found = _reader.first_overlap(process, call, return_)
-        return None if found < 0 else found
-    returned: dict[int, int] = {}
-    for row, (by, called, end) in enumerate(zip(process, call, return_, strict=True)):
-        if returned.get(by, -1) >= called:
+        overlap_row = _reader.first_overlap(process, call, return_)
+        return None if overlap_row < 0 else overlap_row
+    last_return: dict[int, int] = {}
+    for row, (process_id, called, end) in enumerate(zip(process, call, return_, strict=True)):
+        if last_return.get(process_id, -1) >= called:
             return row
-        returned[by] = end
+        last_return[process_id] = end
     return None
 
 
 def kinds(*columns: "array[int]") -> "tuple[array[int], array[int]]":
-    """The kind of each row, and the first row of each kind. Kinds are numbered from 0, by first appearance.
+    """Group rows that are equal in all columns. Return each row's group number, and each group's first row.
 
-    Rows are of one kind if they are equal in all the columns, which are of type `i` or `B`.
+    Groups are numbered from 0 in order of first appearance. The columns have type `i` or `B`.
     """
     if NATIVE:
-        of_rows, first = _reader.kinds(*columns)
-        return array("i", of_rows), array("i", first)
-    found: dict[tuple[int, ...], tuple[int, int]] = {}
+        row_groups, first = _reader.kinds(*columns)
+        return array("i", row_groups), array("i", first)
+    groups: dict[tuple[int, ...], tuple[int, int]] = {}
     rows = enumerate(zip(*columns, strict=True))
-    numbers = array("i", [found.setdefault(content, (len(found), row))[0] for row, content in rows])
-    return numbers, array("i", [row for _, row in found.values()])
+    numbers = array("i", [groups.setdefault(content, (len(groups), row))[0] for row, content in rows])
+    return numbers, array("i", [row for _, row in groups.values()])
 
 
 def rows_with(column: "array[int]", numbers: Set[int]) -> "array[int]":
-    """The rows in which a column of type `i` or `B` holds one of the numbers, none of which is negative."""
+    """Return the rows in which a column of type `i` or `B` holds one of the non-negative `numbers`."""
     if not NATIVE:
         return array("i", [row for row, number in enumerate(column) if number in numbers])
-    wanted = bytearray(max(numbers, default=0) + 1)
+    mask = bytearray(max(numbers, default=0) + 1)
     for number in numbers:
-        wanted[number] = 1
-    return array("i", _reader.rows_with(column, wanted))
+        mask[number] = 1
+    return array("i", _reader.rows_with(column, mask))
 
 
 def take_rows(column: "array[int]", rows: "array[int]") -> "array[int]":
-    """These rows of a column of type `i`, `q` or `B`. Raises IndexError for a row that it does not have."""
+    """Select rows from a column of type `i`, `q` or `B`. Raises IndexError for a row that is out of range."""
     if not NATIVE:
         return array(column.typecode, map(column.__getitem__, rows))
-    found = array(column.typecode, [0]) * len(rows)
-    _reader.pick(column, rows, found)
-    return found
+    selected = array(column.typecode, [0]) * len(rows)
+    _reader.pick(column, rows, selected)
+    return selected
 
 
 def scatter(column: "array[int]", rows: "array[int]", cells: "array[int] | int") -> None:
-    """Set these rows of a column to the cells, or all to one number. This is the reverse of `picked`."""
+    """Assign `cells`, or a single number, to these rows of the column. This is the inverse of `take_rows`."""
     if isinstance(cells, int):
         cells = array(column.typecode, [cells]) * len(rows)
     if NATIVE:
@@ -88,12 +88,12 @@ def compared(left: "array[int]", right: "array[int]") -> "array[int]":
 
 
 def among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
-    """Those of the rows in which the column holds one of the numbers."""
+    """Return the subset of `rows` in which the column holds one of the numbers."""
     return take_rows(rows, rows_with(take_rows(column, rows), numbers))
 
 
 def grouped(column: "array[int]", groups: int) -> "tuple[array[int], array[int]]":
-    """All rows in the order of their numbers, which are below `groups`, and where the rows of each number end."""
+    """Return the rows stably sorted by their number, and each group's end offset. All numbers are below `groups`."""
     if NATIVE:
         rows, ends = _reader.grouped(column, groups)
         return array("i", rows), array("i", ends)
@@ -105,6 +105,6 @@ def times_rise(call: "array[int]", invoked: "array[int]", return_: "array[int]",
     """Whether no call or return has an earlier time than the event before it."""
     if NATIVE:
         return _reader.times_rise(call, invoked, return_, completed)
-    at = dict(zip(call + return_, invoked + completed, strict=True))
-    at.pop(2**31 - 1, None)  # the position of a return that never came
-    return all(at[one] <= at[following] for one, following in pairwise(sorted(at)))
+    time_at = dict(zip(call + return_, invoked + completed, strict=True))
+    time_at.pop(2**31 - 1, None)  # `NEVER`, the position of a missing return
+    return all(time_at[one] <= time_at[following] for one, following in pairwise(sorted(time_at)))

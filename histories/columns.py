@@ -1,4 +1,4 @@
-"""Operations as arrays, for quick passes over long histories."""
+"""Columnar storage of operations, for fast passes over long histories."""
 
 from array import array
 from collections import Counter
@@ -16,21 +16,21 @@ from .column_functions import distinct, pairs
 from .operation import Operation, Outcome, Value
 
 NEVER: Final = 2**31 - 1
-"""The return of an operation that has none."""
+"""The `return_` position of an operation that never returned."""
 
 NO_TIME: Final = -(2**63)
-"""The time of a completion that there was not."""
+"""The `completed` time of an operation without a completion."""
 
 OUTCOMES: Final[tuple[Outcome, ...]] = ("ok", "fail", "info")
-"""What the numbers in the column `outcome` stand for."""
+"""The `outcome` column holds indices into this tuple."""
 
 
 class Columns(Struct, frozen=True, dict=True):
-    """The operations of a history, an array for each field of `Operation`, in the order of their invocations.
+    """The operations of a history in invocation order, with one array per field of `Operation`.
 
-    `f`, `key`, `input`, `output`, `node` and `error` hold numbers of `values`, of which the first is None. (Equal
-    numbers are equal values; not always the other way round.) `call` and `return_` are positions in the order of
-    events, NEVER where there is none; `completed` is NO_TIME where there is none.
+    `f`, `key`, `input`, `output`, `node` and `error` hold indices into `values`, whose first entry is None. Equal
+    values may have different indices. `call` and `return_` are positions in the event order. A missing `return_` is
+    NEVER, and a missing `completed` is NO_TIME.
     """
 
     process: "array[int]"
@@ -47,7 +47,7 @@ class Columns(Struct, frozen=True, dict=True):
     error: "array[int]"
     values: Sequence[Value]
     lines: "tuple[array[int], array[int]] | None" = None
-    """The lines of the invocations and of the completions (0 for none) in the file, if the reader kept them."""
+    """The source line numbers of the invocations and completions (0 if missing), if the reader recorded them."""
 
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> "Columns":
@@ -90,18 +90,18 @@ class Columns(Struct, frozen=True, dict=True):
 
     @cached_property
     def outcomes(self) -> frozenset[int]:
-        """The numbers of all outcomes that there are."""
+        """The outcomes that occur, as indices into `OUTCOMES`."""
         return frozenset(filter(self.outcome.tobytes().__contains__, range(len(OUTCOMES))))
 
     def counts(self) -> Mapping[tuple[str, Outcome], int]:
         """The number of operations for each function and outcome."""
-        found: Counter[tuple[str, Outcome]] = Counter()
+        totals: Counter[tuple[str, Outcome]] = Counter()
         for (f, outcome), number in pairs(self.f, self.outcome).items():
-            found[str(self.values[f]), OUTCOMES[outcome]] += number
-        return found
+            totals[str(self.values[f]), OUTCOMES[outcome]] += number
+        return totals
 
     def operations(self, rows: Iterable[int] | None = None) -> list[Operation]:
-        """The rows as `Operation` objects, or some of them."""
+        """Convert the rows (by default, all of them) to `Operation` objects."""
         value = self.values
         return [
             Operation(
@@ -124,9 +124,9 @@ class Columns(Struct, frozen=True, dict=True):
 
 
 def numbered(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
-    """The number of each cell among the values, to which new ones are added. `numbers` has those found so far.
+    """Intern the cells: return their indices in `values`, appending new ones. `numbers` is the lookup table.
 
-    Equal integers, strings and lists of those have one number. Any other object has its own.
+    Integers, strings, None and flat tuples of these are compared by value, and other objects by identity.
     """
     keys: Sequence[Any] = cells
     if not _SIMPLE.issuperset(map(type, cells)):

@@ -1,4 +1,4 @@
-"""A history as a pandas data frame, and back."""
+"""Converts histories to and from pandas data frames."""
 
 from collections.abc import Mapping
 from math import inf
@@ -45,17 +45,17 @@ def to_pandas(history: History) -> "pd.DataFrame":
 
 
 OURS: Final = frozenset(("index", "process", "f", "key", "input", "output", "outcome", "call", "return", "invoked"))
-"""Columns by which a frame of `to_pandas` is known."""
+"""The columns that identify a frame produced by `to_pandas`."""
 
 EXACT: Final = 2**53
-"""Floats tell integers up to here from each other."""
+"""Floats represent all integers up to this value exactly."""
 
 
 def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> History:
-    """The history in a frame of `to_pandas`, or in one with a row for each operation or event of any recorder.
+    """Build a history from the output of `to_pandas`, or from any frame with one row per operation or event.
 
-    The columns of the latter mean what the fields of a file would mean; `fields` says what is not understood, as
-    `--fields` does. Raises `HistoryError` as `load` does, UsageError for what is no data frame.
+    Columns are inferred like the fields of a file, and `fields` works like `--fields`. Raises `HistoryError` as `load`
+    does, and UsageError if `frame` is not a data frame.
     """
     if not hasattr(frame, "itertuples"):
         raise UsageError(f"from_pandas() takes a data frame, not a {type(frame).__name__}")
@@ -63,25 +63,25 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
     from .formats.detect import has_operations
     from .general_reader import read
 
-    twice = frame.columns[frame.columns.duplicated()]
-    if len(twice):
-        raise HistoryError(f"the data frame has several columns called {twice[0]}: rename or drop all but one")
-    if frame.empty and len(frame.columns):  # what a filter has left
+    duplicates = frame.columns[frame.columns.duplicated()]
+    if len(duplicates):
+        raise HistoryError(f"the data frame has several columns called {duplicates[0]}: rename or drop all but one")
+    if frame.empty and len(frame.columns):  # for example, after a filter that matched nothing
         return History()
     if any(name is not None for name in frame.index.names):
-        frame = frame.reset_index()  # keys or clients may stand in the index, after a grouping for example
+        frame = frame.reset_index()  # The index may hold keys or clients, for example after a groupby.
     if {*frame.columns} >= OURS:
         rows = frame.astype(object).where(frame.notna(), None).to_dict("records")
         return History(tuple([_operation(row) for row in rows]))
-    # Where numbers are missing, pandas has made floats of integers: a 3 that was written would be read as 3.0.
+    # pandas converts integer columns with missing values to floats, so a written 3 would be read as 3.0.
     plain = frame.convert_dtypes()
     for name in plain.select_dtypes("timedelta"):
         plain[name] = plain[name].dt.total_seconds()
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
     if not fields and not (data.strip() and has_operations("", data)):
-        those = ", ".join(map(str, frame.columns))
+        column_names = ", ".join(map(str, frame.columns))
         raise HistoryError(
-            f"cannot find the operation or time columns of the data frame (columns: {those or 'none'}); "
+            f"cannot find the operation or time columns of the data frame (columns: {column_names or 'none'}); "
             "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
         )
     history = read("the data frame", data, None, parse(fields, answers))
@@ -94,9 +94,9 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
 
 def _require_digits(frame: "pd.DataFrame", name: str) -> None:
     """Raise HistoryError if pandas has rounded the column's integers, as it does where some are missing."""
-    for place, column in enumerate(frame.columns):
-        if str(column) == name and frame.dtypes.iloc[place].kind == "f":
-            largest = frame.iloc[:, place].abs().max()
+    for index, column in enumerate(frame.columns):
+        if str(column) == name and frame.dtypes.iloc[index].kind == "f":
+            largest = frame.iloc[:, index].abs().max()
             if EXACT < largest < inf:
                 raise HistoryError(
                     f"the data frame column {name} has lost precision in integers as large as {largest:.0f}, because "

@@ -1,4 +1,4 @@
-"""A history in Python's own objects: a dictionary for each operation or event, as a test collects them."""
+"""Builds a history from Python records: one dictionary, dataclass or named tuple per operation or event."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -19,7 +19,7 @@ NAME = "the records"
 
 
 def from_records(records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> History:
-    """The history in these records, which mean what they would mean in a file; the options are those of `load`."""
+    """Interpret the records as if they were in a file. The options are the same as for `load`."""
     return from_records_with(records, parse(fields, answers))
 
 
@@ -32,7 +32,7 @@ def from_records_with(records: Iterable[object], options: Options) -> History:
 
 
 def are_records(given: object) -> TypeGuard[Sequence[object]]:
-    """Whether these are several things that have fields with names."""
+    """Return whether the argument is a list or tuple of records with named fields."""
     return isinstance(given, list | tuple) and all(_fields(each) is not None for each in given)
 
 
@@ -46,14 +46,14 @@ def _fields(record: Any) -> Mapping[Any, Any] | None:
 
 
 def _as_dictionary(record: object) -> Mapping[Any, Any]:
-    found = _fields(record)
-    if found is None:
+    fields = _fields(record)
+    if fields is None:
         raise HistoryError(f"{record!r} is not a record: pass one dictionary of named fields per operation")
-    return found
+    return fields
 
 
 def _as_json(value: Any) -> object:
-    """What JSON has no form for, as recorders write it: constants by name, sets as lists, errors in their words."""
+    """Convert a value that JSON cannot represent: an enum to its name, a set to a list, an unknown type to its repr."""
     if isinstance(value, Enum):
         return value.name
     if isinstance(value, set | frozenset):
@@ -65,6 +65,6 @@ def _as_json(value: Any) -> object:
             return value.decode()
     if (found := _fields(value)) is not None:
         return found
-    if hasattr(value, "tolist"):  # as numpy's numbers and arrays have
+    if hasattr(value, "tolist"):  # NumPy scalars and arrays
         return value.tolist()
     return repr(value)

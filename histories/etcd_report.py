@@ -1,4 +1,4 @@
-"""Reads the folder of one of etcd's robustness tests, which has a file of requests for each client."""
+"""Locates the files in an etcd robustness test report, which has one `client-N` folder per client."""
 
 import os
 import re
@@ -16,20 +16,20 @@ _CLIENT: Final = re.compile(r"client-([0-9]+)")
 
 
 def report_of(file: str, named: str = REQUESTS) -> str | None:
-    """The folder of the test that the file is a part of; None if it is none."""
+    """Return the report folder that contains this client file, or None if it is not a client file called `named`."""
     folder, name = os.path.split(file)
     report, client = os.path.split(folder)
     return report if name == named and _CLIENT.fullmatch(client) else None
 
 
 def clients(report: str, files: Iterable[str], named: str = REQUESTS) -> Sequence[str]:
-    """Those of the files that hold what the clients of this test did, in the order of their numbers."""
-    found = [file for file in files if report_of(file, named) == report.rstrip(os.sep)]
-    return sorted(found, key=lambda file: int(os.path.basename(os.path.dirname(file)).removeprefix("client-")))
+    """Select the report's client files from `files`, sorted by client number."""
+    client_files = [file for file in files if report_of(file, named) == report.rstrip(os.sep)]
+    return sorted(client_files, key=lambda file: int(os.path.basename(os.path.dirname(file)).removeprefix("client-")))
 
 
 def in_folder(report: str, named: str = REQUESTS) -> Sequence[str]:
-    """The same of a folder on disk; none if it is not that of such a test."""
+    """Return the client files of a report on disk. The result is empty if the folder is not a report."""
     try:
         names = [each.name for each in os.scandir(report) if _CLIENT.fullmatch(each.name)]
     except OSError:
@@ -39,16 +39,16 @@ def in_folder(report: str, named: str = REQUESTS) -> Sequence[str]:
 
 
 def with_watches(reading: FieldMapping, files: Sequence[str], options: Options) -> FieldMapping:
-    """The reading with a question about these files of watches, which no checker judges."""
-    passed_over = field_option("none", WATCHES)
+    """Add an ambiguity about the watch files, which are not checked, unless the user chose to ignore them."""
+    ignore_option = field_option("none", WATCHES)
     if not files:
         return reading
     reading = replace(reading, fields={**reading.fields, "none": (WATCHES,)})
-    if passed_over.keys() <= options.keys():
+    if ignore_option.keys() <= options.keys():
         return reading
     more = f" and {len(files) - 1} more" * (len(files) > 1)
-    doubt = UnsupportedChoice(
+    unsupported = UnsupportedChoice(
         "counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True
     )
-    question = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": passed_over}, doubt)
+    question = Ambiguity(f"whether `{files[0]}`{more} should count", {"ignored": ignore_option}, unsupported)
     return replace(reading, questions=(*reading.questions, question))

@@ -1,4 +1,8 @@
-"""How a file of another recorder was read, and the options with which the user can say it."""
+"""Describes how a third-party file is interpreted, and converts this to and from command-line options.
+
+A field's *meaning* is its role, such as `key` or `client`. A *token* is a recorded status or response, spelled as in
+`--answers`, and has a meaning from `MEANINGS`. An operation's *kind* is the name that models use for it.
+"""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -23,13 +27,13 @@ OWN_MODEL: Final = ("model", "")
 Its value has a line for each operation of the model.
 """
 OWN: Final = "<own>"
-"""The kind of every operation in such a reading, so that no rule for a known operation applies to it."""
+"""The kind of every operation under `OWN_MODEL`, so that no rule for a known operation applies."""
 
 Spelled: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
-"""An option as the user gives it: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
+"""An unparsed option: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
 
 Words: TypeAlias = Mapping[str, Mapping[str, str]]
-"""For each recorded name of an operation, the meaning of each word."""
+"""Recorded operation name -> token -> meaning."""
 
 MEANINGS: Final = {
     "ok": "succeeded",
@@ -44,18 +48,18 @@ MEANINGS: Final = {
     "count": "a count of elements",
     "decoded": "written values in a different encoding",
 }
-"""The meanings that a word can have. An answer may also stand for a value in JSON, such as `false` or `0`."""
+"""The possible meanings of a token, with their labels. A token may also map to a JSON value such as `false` or `0`."""
 
 COUNT: Final = "count"
 
 ECHO: Final = "<input>"
 ALL: Final = "<all>"
 OTHER: Final = "<other>"
-"""Words that stand for an answer equal to the input, for all answers, and for all errors that are not understood."""
+"""Wildcard tokens: a response equal to the input, all responses, and all unrecognized errors."""
 
 
 class UnsupportedChoice(Struct, frozen=True):
-    """An answer to a question that no option can give, because nothing here can judge the file if it is true."""
+    """A possible interpretation of a file that cannot be checked, so no option selects it."""
 
     label: str
     advice: str
@@ -64,7 +68,7 @@ class UnsupportedChoice(Struct, frozen=True):
 
 
 class Ambiguity(Struct, frozen=True):
-    """Something that the file leaves open. Each choice has a label and its options; the first one was taken."""
+    """A question that the file leaves open. `choices` maps labels to options, and the first choice was applied."""
 
     subject: str
     choices: Mapping[str, Options]
@@ -82,34 +86,34 @@ class Ambiguity(Struct, frozen=True):
 
 
 class FieldMapping(Struct, frozen=True):
-    """The meaning of the fields and words of one file. As a text, it is the options that give the same reading."""
+    """The meanings of one file's fields and tokens. `str()` returns the options that reproduce this mapping."""
 
     format: str = "records"
     fields: Mapping[str, tuple[str, ...]] = {}
-    """The fields that have each meaning; under `none`, those without one."""
+    """The field names for each meaning. Ignored fields are listed under `none`."""
     units: Mapping[str, str] = {}
     """The unit of `time`, `call`, `return` and `duration`."""
     invocations: tuple[str, ...] = ()
-    """The types of records that begin an operation."""
+    """The event types that mark an invocation."""
     outcomes: Words = {}
     answers: Words = {}
     names: Mapping[str, str] = {}
-    """The name that models have for each recorded name of an operation."""
+    """The kind of each recorded operation name."""
     questions: tuple[Ambiguity, ...] = ()
     records: int = 0
     doubted: tuple[str, ...] = ()
-    """Operations whose names allow several meanings. Their options are shown even where the name stays."""
+    """Operations with ambiguous names. Their options are shown even if they are not renamed."""
     spellings: Mapping[str, str] = {}
-    """Cells of a table that are typed like differently spelled ones: `value` keeps such a cell apart, as a text."""
+    """Table cells that parse to the same value as a differently spelled cell. `value` keeps one as distinct text."""
     unused: tuple[tuple[str, str], ...] = ()
-    """The given options that name a word or an operation which this file does not have."""
+    """The user's options that name a token or an operation that does not occur in the file."""
     conditions: Mapping[str, str] = {}
-    """Words in the field `ifmatch` that are no tags: `null` is no condition, and `absent` expects a missing key."""
+    """Tokens in the `ifmatch` field that are not tags: `null` means no condition, `absent` expects a missing key."""
     literal: tuple[str, ...] = ()
-    """Words that mean what they say, but could mean something else, such as `release:fail`. Their options are shown."""
+    """Ambiguous tokens that were taken literally, such as `release:fail`. Their options are shown."""
 
     def with_meaning(self, meaning: str) -> set[str]:
-        """The operations, by the names that models have for them, all of whose answers have this meaning."""
+        """Return the operation kinds for which `<all>` has this meaning."""
         return {self.names[f] for f, words in self.answers.items() if words.get(ALL) == meaning}
 
     @property
@@ -118,7 +122,7 @@ class FieldMapping(Struct, frozen=True):
 
     @property
     def options(self) -> Options:
-        """The options that give this reading."""
+        """The options that reproduce this mapping."""
         found = {} if self.format == "records" else {("format", ""): self.format}
         for meaning, names in sorted(self.fields.items(), key=lambda each: (*_FIRST, each[0]).index(each[0])):
             if self.format != "records" and meaning != "none":
@@ -131,18 +135,18 @@ class FieldMapping(Struct, frozen=True):
             for words in (self.outcomes, self.answers)
         )
         meanings: dict[str, set[str]] = {}
-        for _, said, meaning in (*outcomes, *answers):
-            meanings.setdefault(said, set()).add(meaning)
+        for _, token, meaning in (*outcomes, *answers):
+            meanings.setdefault(token, set()).add(meaning)
         for entries in (outcomes, answers):
-            for f, said, meaning in entries:
-                if len(meanings[said]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}|{ALL}", said)):
-                    found["answers", f"{option_token(f)}:{said}"] = meaning
-                elif said != meaning:
-                    found["answers", said] = meaning
+            for f, token, meaning in entries:
+                if len(meanings[token]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}|{ALL}", token)):
+                    found["answers", f"{option_token(f)}:{token}"] = meaning
+                elif token != meaning:
+                    found["answers", token] = meaning
         found |= {("answers", key): key.rpartition(":")[2] for key in self.literal}
-        found |= {("answers", said): meaning for said, meaning in self.spellings.items()}
-        found |= {("answers", f"ifmatch:{said}"): meaning for said, meaning in self.conditions.items()}
-        renamed = (f for f, ours in self.names.items() if ours not in (f, OWN) or f in self.doubted)
+        found |= {("answers", token): meaning for token, meaning in self.spellings.items()}
+        found |= {("answers", f"ifmatch:{token}"): meaning for token, meaning in self.conditions.items()}
+        renamed = (f for f, kind in self.names.items() if kind not in (f, OWN) or f in self.doubted)
         return found | {("f", f): self.names[f] for f in renamed}
 
     def __str__(self) -> str:
@@ -150,7 +154,7 @@ class FieldMapping(Struct, frozen=True):
 
 
 def require_effect(unused: Iterable[tuple[str, str]], options: Options) -> None:
-    """Raises `UsageError` if there are options that changed nothing."""
+    """Raise `UsageError` if any option was unused."""
     for flag, name in unused:
         what = "no operation has this name" if flag == "f" else "no outcome or response has this value"
         option = command_line({(flag, name): options[flag, name]})
@@ -158,14 +162,14 @@ def require_effect(unused: Iterable[tuple[str, str]], options: Options) -> None:
 
 
 def field_option(meaning: str, *names: str, unit: str = "") -> Options:
-    """The option that gives the meaning to these fields."""
+    """Return the option that assigns the meaning to these fields."""
     if meaning == "none":
         return {("none", name): "" for name in names}
     return {("fields", meaning): "+".join(names) + (f":{unit}" if unit and names else "")}
 
 
 def option_token(value: object) -> str:
-    """The value as `--answers` names it: a text as it is, unless it could be mistaken; anything else in JSON."""
+    """Spell a value for `--answers`: an unambiguous string as it is, and anything else as JSON."""
     if type(value) is str and value.isalpha() and value not in ("null", "true", "false"):
         return value
     if isinstance(value, str):
@@ -176,7 +180,7 @@ def option_token(value: object) -> str:
 
 
 def command_line(options: Options) -> str:
-    """The options as they are typed in a shell."""
+    """Format the options as shell arguments."""
     from shlex import quote
 
     flags: dict[str, list[str]] = {"format": [], "fields": [], "answers": [], "f": []}
@@ -190,7 +194,7 @@ def command_line(options: Options) -> str:
 
 def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
     """Parse `--fields` and `--answers`. Raises `UsageError` if that is not possible."""
-    found: dict[tuple[str, str], str] = {}
+    options: dict[tuple[str, str], str] = {}
     for entry in _entries(fields):
         from .formats.field_names import RANKS  # slow to load
 
@@ -199,7 +203,7 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
         if not equals or meaning is None:
             known = ", ".join((*RANKS, *_OTHERS))
             raise UsageError(f"invalid field mapping {entry!r}: use MEANING=NAME, where MEANING is one of {known}")
-        found |= field_option(meaning, *names.split("+"))
+        options |= field_option(meaning, *names.split("+"))
     for entry in _entries(answers):
         name, equals, meaning = map(str.strip, entry.rpartition("="))
         meaning = "info" if meaning == "unknown" else meaning
@@ -207,12 +211,12 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
             raise UsageError(
                 f"invalid response mapping {entry!r}: use WORD=MEANING, where MEANING is one of {', '.join(MEANINGS)}"
             )
-        found["answers", name or '""'] = meaning
-    return found
+        options["answers", name or '""'] = meaning
+    return options
 
 
 _OTHERS: Final = ("txn", "low", "high", "where", "rows", "table", "none")
-"""The meanings of fields that only logs of statements have, and that of fields without one."""
+"""The field meanings that only statement logs have, and `none` for ignored fields."""
 _FIRST: Final = ("client", "type", "f", "key", "input", "value", "output", "outcome", "error", "time", "call", "return")
 _LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
 

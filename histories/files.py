@@ -1,4 +1,4 @@
-"""Text that people bring: from a file, a pipe or standard input, compressed or not, in any Unicode encoding."""
+"""Reads text from a file, a pipe or standard input, handling compression and Unicode encodings."""
 
 import os
 import re
@@ -19,16 +19,16 @@ STDIN: Final = "-"
 """The path that stands for standard input."""
 
 LARGEST: Final = 8 << 30
-"""How many bytes a file may have, when it is unpacked."""
+"""The maximum file size in bytes, after decompression."""
 
 _CHUNK: Final = 1 << 22
 
 
 def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
-    """The text in the file as UTF-8, without a byte-order mark: all of it, or that of the first `size` bytes or so.
+    """Return the file's text as UTF-8 without a byte-order mark. With `size`, read only about that many bytes.
 
-    What is compressed (gzip, bz2, xz, zstd) is unpacked, and the folder of a test of etcd is read as one file. Raises
-    `HistoryError` with the path for what cannot be read.
+    Decompresses gzip, bz2, xz and zstd, and reads an etcd report folder as one file. Raises `HistoryError`, with the
+    path, if the file cannot be read.
     """
     try:
         if os.fspath(path) == STDIN:
@@ -40,16 +40,16 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     except HistoryError as error:
         raise HistoryError(error.reason, str(path)) from None
     except NotADirectoryError:
-        with archives.opened(path) as inside:
-            if inside is not None:
-                return _member(inside, os.fspath(path), size)
+        with archives.opened(path) as member:
+            if member is not None:
+                return _member(member, os.fspath(path), size)
         members = archives.members(archives.around(path)) or ()
         return _joined(etcd_report.clients(os.fspath(path), members), size, HistoryError("no such file", str(path)))
     except FileNotFoundError:
         raise HistoryError("no such file", str(path)) from None
     except IsADirectoryError:
-        why = HistoryError("a directory, not a file: specify a file inside it", str(path))
-        return _joined(etcd_report.in_folder(os.fspath(path)), size, why)
+        directory_error = HistoryError("a directory, not a file: specify a file inside it", str(path))
+        return _joined(etcd_report.in_folder(os.fspath(path)), size, directory_error)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise HistoryError(f"cannot be read: {reason or error}", str(path)) from None
@@ -65,20 +65,20 @@ def _member(file: IO[bytes], path: str, size: int) -> bytes:
         raise HistoryError(error.reason, path) from None
 
 
-def _joined(files: Sequence[str], size: int, why: HistoryError) -> bytes:
-    """The texts of the files, one after the other. Raises the error if there is none."""
+def _joined(files: Sequence[str], size: int, error: HistoryError) -> bytes:
+    """Concatenate the files' texts. Raise `error` if there are no files."""
     if not files:
-        raise why from None
+        raise error from None
     return b"\n".join(read(file, size) for file in files)
 
 
 def watches(report: str) -> Sequence[str]:
-    """The files of watches with responses in a report of etcd, which is a folder or in an archive."""
+    """Return the relative paths of the non-empty watch files in an etcd report, which may be in an archive."""
     if os.path.isdir(report):
-        found = etcd_report.in_folder(report, etcd_report.WATCHES)
+        paths = etcd_report.in_folder(report, etcd_report.WATCHES)
     else:
-        found = etcd_report.clients(report, archives.members(archives.around(report)) or (), etcd_report.WATCHES)
-    return [os.path.relpath(each, report) for each in found if read(each, _CHUNK).strip(b"{}[] \r\n")]
+        paths = etcd_report.clients(report, archives.members(archives.around(report)) or (), etcd_report.WATCHES)
+    return [os.path.relpath(each, report) for each in paths if read(each, _CHUNK).strip(b"{}[] \r\n")]
 
 
 def _is_standard_input(file: IO[bytes]) -> bool:
@@ -88,39 +88,40 @@ def _is_standard_input(file: IO[bytes]) -> bool:
         return False
 
 
-def _unpacked(file: IO[bytes], size: int, archive: int | None = None) -> bytes:
-    """The first `size` bytes that the file holds, or all. `archive` is the size of the archive that the file is in."""
-    if archive is None and isinstance(file, BufferedReader) and _is_plain(file.peek(_LONGEST)):
+def _unpacked(file: IO[bytes], size: int, archive_size: int | None = None) -> bytes:
+    """Return the first `size` decompressed bytes, or all if `size` is negative."""
+    if archive_size is None and isinstance(file, BufferedReader) and _is_plain(file.peek(_LONGEST)):
         raw = file.raw
         if size < 0 and isinstance(raw, FileIO) and raw.seekable():
             _require_size(os.fstat(raw.fileno()).st_size)
-            raw.seek(file.tell())  # where it would copy all once more, for what it has read already
+            # Bypass the buffered reader, which would copy the whole file to prepend the peeked bytes.
+            raw.seek(file.tell())
             return raw.readall()
-    begin = file.read(_LONGEST)
-    whole = _Rejoined(begin, file)
-    modules = next((modules for mark, modules in _PACKED.items() if begin.startswith(mark)), None)
+    header = file.read(_LONGEST)
+    stream = _Rejoined(header, file)
+    modules = next((modules for magic, modules in _PACKED.items() if header.startswith(magic)), None)
     if modules is None:
-        return _limited(whole.read, size, lambda: archive or whole.count)
+        return _limited(stream.read, size, lambda: archive_size or stream.count)
     unpack = _unpacker(modules)
     try:
-        with unpack(whole) as unpacked:
-            return _limited(unpacked.read, size, lambda: archive or whole.count)
+        with unpack(stream) as unpacked:
+            return _limited(unpacked.read, size, lambda: archive_size or stream.count)
     except (HistoryError, MemoryError):
         raise
     except EOFError:
         raise HistoryError("the compressed file is truncated: copy it again") from None
-    except Exception as error:  # each module has its own
+    except Exception as error:  # Each decompressor has its own exception types.
         raise HistoryError(f"the compressed file is damaged: {error}") from None
 
 
-def _limited(more: Callable[[int], bytes], size: int, packed: Callable[[], int]) -> bytes:
-    """Read `size` bytes or all, and stop as soon as they are too many. `packed` tells how many bytes they came from."""
-    found = BytesIO()
-    while chunk := more(_CHUNK if size < 0 else size - found.tell()):
-        found.write(chunk)
-        _require_size(found.tell())
-        archives.require_ratio(found.tell(), packed())
-    return found.getvalue()
+def _limited(read_chunk: Callable[[int], bytes], size: int, compressed_size: Callable[[], int]) -> bytes:
+    """Read `size` bytes, or all if it is negative, checking the size and compression limits after each chunk."""
+    buffer = BytesIO()
+    while chunk := read_chunk(_CHUNK if size < 0 else size - buffer.tell()):
+        buffer.write(chunk)
+        _require_size(buffer.tell())
+        archives.require_ratio(buffer.tell(), compressed_size())
+    return buffer.getvalue()
 
 
 def _require_size(size: int) -> None:
@@ -128,18 +129,18 @@ def _require_size(size: int) -> None:
         raise HistoryError(f"larger than {LARGEST >> 30} GiB: split the history by key, and check each part")
 
 
-def _is_plain(begin: bytes) -> bool:
-    """Whether a file that begins like this is certainly not packed. Of a pipe there may be only a byte so far."""
-    return len(begin) >= _LONGEST and not begin.startswith(tuple(_PACKED))
+def _is_plain(header: bytes) -> bool:
+    """Return whether the header rules out compression. A pipe may not have delivered enough bytes to decide."""
+    return len(header) >= _LONGEST and not header.startswith(tuple(_PACKED))
 
 
 def _unpacker(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
-    """What unpacks a file, from the first of the modules that there is."""
+    """Return the `open` function of the first module that can be imported."""
     for name in modules:
         with suppress(ImportError):
-            found: Callable[[Any], IO[bytes]] = import_module(name).open
-            return found
-    from splitbrain.support.installation import install_command  # A small check does without it.
+            open_file: Callable[[Any], IO[bytes]] = import_module(name).open
+            return open_file
+    from splitbrain.support.installation import install_command  # Imported lazily, for faster startup.
 
     raise HistoryError(
         f"compressed with zstd, which needs Python 3.14 or a backport: {install_command('backports.zstd')}"
@@ -152,13 +153,13 @@ _PACKED: Final = {
     b"\xfd7zXZ\0": ("lzma",),
     b"\x28\xb5\x2f\xfd": ("compression.zstd", "backports.zstd"),
 }
-"""By what a packed file begins with, the modules that unpack it; the first that there is will do."""
+"""The decompression modules for each magic number, in order of preference."""
 
 _LONGEST: Final = max(map(len, _PACKED))
 
 
 class _Rejoined:
-    """A file from its beginning, which was read already. A pipe cannot be wound back."""
+    """A stream with its already consumed header put back in front, because a pipe cannot be rewound."""
 
     def __init__(self, begin: bytes, rest: IO[bytes]) -> None:
         self._begin = begin
@@ -167,28 +168,25 @@ class _Rejoined:
         """How many bytes were read so far."""
 
     def read(self, size: int = -1) -> bytes:
-        """The next bytes."""
         if not self._begin:
-            found = self._rest.read(size)
+            chunk = self._rest.read(size)
         elif size < 0:
-            found, self._begin = self._begin + self._rest.read(), b""
+            chunk, self._begin = self._begin + self._rest.read(), b""
         else:
-            found, self._begin = self._begin[:size], self._begin[size:]
-        self.count += len(found)
-        return found
+            chunk, self._begin = self._begin[:size], self._begin[size:]
+        self.count += len(chunk)
+        return chunk
 
     def readable(self) -> bool:
-        """It is."""
         return True
 
     def seekable(self) -> bool:
-        """It may be a pipe."""
         return False
 
 
 _ENCODINGS: Final = (
     (BOM_UTF8, "utf-8-sig"),
-    (BOM_UTF32_LE, "utf-32"),  # before that of UTF-16, with which it begins
+    (BOM_UTF32_LE, "utf-32"),  # This must precede the UTF-16 mark, which is a prefix of it.
     (BOM_UTF32_BE, "utf-32"),
     (BOM_UTF16_LE, "utf-16"),
     (BOM_UTF16_BE, "utf-16"),
@@ -196,18 +194,21 @@ _ENCODINGS: Final = (
 
 
 _COMMENTS: Final = re.compile(rb"(?:[ \t]*(?:#(?![\w.:/]*\s*\{)|//)[^\n]*\n)+(?=\s*[\[{])")
-"""Comments before a document of JSON. (In EDN a tag begins so.)"""
+"""Matches comments before a JSON document, but not EDN tags, which also start with `#`."""
 
 
 def _text(data: bytes) -> bytes:
-    """The text as UTF-8, with empty lines for comments before a document."""
+    """Convert to UTF-8, and replace any comments before a JSON document with empty lines."""
     text = _decoded(data)
     comments = _COMMENTS.match(text) if text[:1] in (b"#", b"/") else None
     return b"\n" * comments[0].count(b"\n") + text[comments.end() :] if comments else text
 
 
 def _decoded(data: bytes) -> bytes:
-    """The text as UTF-8. Without a mark, UTF-16 shows by its zeros: the first character of any text here is ASCII."""
+    """Convert to UTF-8.
+
+    Without a byte-order mark, UTF-16 is detected by the zero byte of its first, ASCII character.
+    """
     if data.startswith(BOM_UTF8):
         return data[len(BOM_UTF8) :]
     encoding = next((name for mark, name in _ENCODINGS if data.startswith(mark)), None)
@@ -215,4 +216,4 @@ def _decoded(data: bytes) -> bytes:
         encoding = "utf-16-be" if data[0] == 0 else "utf-16-le"
     if encoding is None:
         return data
-    return getincrementaldecoder(encoding)().decode(data).encode()  # whose last character may be torn
+    return getincrementaldecoder(encoding)().decode(data).encode()  # The last character may be truncated.

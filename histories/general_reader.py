@@ -1,4 +1,4 @@
-"""Reads a history from bytes: in our own format, or as the records of another recorder."""
+"""Reads a history from bytes, in our own format or a third-party one."""
 
 import os
 from functools import partial
@@ -19,9 +19,9 @@ MIN_SAMPLED_BYTES: Final = 500_000
 
 
 def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
-    """The history in the bytes of that name. `more` options win against the others.
+    """Parse the content of the file called `name`. The `more` options override `options`.
 
-    A MemoryError passes through, because callers take a HistoryError to mean that the file does not allow this reading.
+    A MemoryError is not converted, because callers take a HistoryError to mean that the options do not fit the file.
     """
     options = {**options, **more}
     try:
@@ -62,10 +62,12 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
         return sampled.with_reader(partial(read, name, data, format, options))
     records = plain or records_in(name, data, format, options, native=False)
     if isinstance(records, History) and not options and store_of(name, None).workload:
-        return records  # Maelstrom records what a node answered, so "4" is not 4 and no text is a word
+        return records  # Maelstrom records responses exactly, so "4" is not 4, and no string is a status token.
     reading = infer(records, options)
-    words = [said.rpartition(":")[2].strip('"') for flag, said in reading.unused if flag == "answers"]
-    if reading.format not in ("records", "jepsen-log", "etcd") and any(os.fsencode(each) in data for each in words):
+    unused_tokens = [key.rpartition(":")[2].strip('"') for flag, key in reading.unused if flag == "answers"]
+    if reading.format not in ("records", "jepsen-log", "etcd") and any(
+        os.fsencode(each) in data for each in unused_tokens
+    ):
         records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
         reading = infer(records, options)
     if reading.format == "etcd":

@@ -50,7 +50,7 @@ class History:
     labels: Labels = NO_LABELS
     source: "Source[History]" = field(default=Source(), compare=False)
 
-    if TYPE_CHECKING:  # what may be given, of which the fields are made
+    if TYPE_CHECKING:  # The constructor accepts wider types than the fields have.
 
         def __init__(
             self,
@@ -64,12 +64,12 @@ class History:
         ) -> None: ...
 
     def __post_init__(self) -> None:
-        """Take operations in any order and any iterable, with any values that `to_value` takes.
+        """Validate and normalize the fields. Operations may be in any order, with any values that `to_value` accepts.
 
-        `call` and `return_` may be any numbers that tell what came before what, such as times. Raises UsageError for
-        what holds no operations, `HistoryError` for those that cannot have happened.
+        `call` and `return_` may be any numbers that order the events, such as timestamps. Raises UsageError for an
+        argument of the wrong type, and `HistoryError` for inconsistent operations.
         """
-        from .validation import built  # a loaded history does without it
+        from .validation import built  # Imported lazily, because loading a file does not need it.
 
         operations, coarse = built(_items("operations", self.operations))
         nemesis = tuple(_items("a list of nemesis events", self.nemesis))
@@ -102,14 +102,14 @@ class History:
         coarse: bool = False,
         initial: Value = None,
     ) -> "History":
-        """A history of operations in columns, which become `Operation` objects only when they are first asked for."""
+        """Build a history from columns. `Operation` objects are created on first access."""
         return InColumns._unchecked(
             columns=columns, nemesis=tuple(nemesis), warnings=tuple(warnings), coarse=coarse, initial=initial
         )
 
     @classmethod
     def _unchecked(cls: type[H], **fields: object) -> H:
-        """A history of fields whose values were looked at already. Those that are not given have their defaults."""
+        """Create a history without validation. Omitted fields have their defaults."""
         history = object.__new__(cls)
         _set(history, **fields)
         return history
@@ -121,7 +121,7 @@ class History:
 
     @property
     def began(self) -> int | None:
-        """When its run began, if it comes from one. Reports count times from there."""
+        """The start time of the run, if the history comes from one. Reports show times relative to it."""
         return self.source.began
 
     @property
@@ -131,7 +131,10 @@ class History:
 
     @property
     def reread(self) -> "Callable[[Options], History] | None":
-        """Reads its file again with further options. For a part of a history, that gives the same part."""
+        """A function that rereads the file with additional options.
+
+        For a subset of a history, it returns that subset.
+        """
         return None if self.source.file is None else self._reread
 
     def _reread(self, options: Options) -> "History":
@@ -162,7 +165,7 @@ class History:
     @cached_property
     def is_whole(self) -> bool:
         """Whether this is a complete history rather than a subset, so that `index` is each operation's position."""
-        return all(operation.index == place for place, operation in enumerate(self.operations))
+        return all(operation.index == position for position, operation in enumerate(self.operations))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, History):
@@ -172,7 +175,6 @@ class History:
         )
 
     def __len__(self) -> int:
-        """How many operations there are."""
         return len(self.operations)
 
     def __iter__(self) -> Iterator[Operation]:
@@ -184,7 +186,7 @@ class History:
     @overload
     def __getitem__(self, place: slice) -> "History": ...
     def __getitem__(self, place: int | slice) -> "Operation | History":
-        """The operation at that place, or the history of some in a row."""
+        """Return the operation at an index, or a history for a slice."""
         if isinstance(place, slice):
             return self.with_operations(self.operations[place])
         return self.operations[place]
@@ -210,9 +212,9 @@ class History:
         return (min(times), max(times)) if times else (0, 0)
 
     def events(self) -> Iterator[Event]:
-        """The events that the history was made from, in order; `History.from_events` of them gives it back.
+        """Yield the history's events in order. This is the inverse of `History.from_events`.
 
-        Nemesis events are put among the others by their time.
+        Nemesis events are interleaved by time.
         """
         waiting = list(reversed(self.nemesis))
         for event in events_of(self.operations):
@@ -222,17 +224,17 @@ class History:
         yield from reversed(waiting)
 
     def __repr__(self) -> str:
-        """How many operations there are, in a line: there may be millions."""
+        """Summarize the history in one line, because it may have millions of operations."""
         outcomes: Counter[str] = Counter()
         for (_, outcome), number in self.counts.items():
             outcomes[outcome] += number
         listed = ", ".join(f"{outcomes[each]:,} {each}" for each in ("ok", "fail", "info") if outcomes[each])
-        found = _count(len(self), "operation") + (f" ({listed})" if listed else "")
+        summary = _count(len(self), "operation") + (f" ({listed})" if listed else "")
         faults = f", {_count(len(self.nemesis), 'fault event')}" if self.nemesis else ""
-        return f"<History: {found}{faults}>"
+        return f"<History: {summary}{faults}>"
 
     def _repr_html_(self) -> str:
-        """What a notebook shows."""
+        """Render the history in a notebook."""
         return cast(str, resolve("splitbrain.reports.html.notebook:history_html")(self))
 
     def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> "History":
@@ -244,13 +246,14 @@ class History:
         """
         if keep is not None and not callable(keep):
             raise argument_error("filter() takes a function of an operation, or fields, as in filter(key='x')", keep)
-        wanted = [(name, _wanted(name, value)) for name, value in fields.items()]
-        kept = (
+        criteria = [(name, _wanted(name, value)) for name, value in fields.items()]
+        selected = (
             operation
             for operation in self.operations
-            if all(getattr(operation, name) in values for name, values in wanted) and (keep is None or keep(operation))
+            if all(getattr(operation, name) in values for name, values in criteria)
+            and (keep is None or keep(operation))
         )
-        return self.with_operations(kept)
+        return self.with_operations(selected)
 
     def plot(self, axes: "Axes | None" = None) -> "Axes":
         """Draw the latency of every operation over time, with faults shaded. Needs matplotlib.
@@ -301,7 +304,7 @@ class History:
         return {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels", "source")}
 
     def _with(self, **fields: object) -> "History":
-        """A copy with other fields, on which nothing that is cached depends."""
+        """Return a copy with these fields replaced. No cached property may depend on them."""
         return self._unchecked(**{**vars(self), **fields})
 
     @classmethod
@@ -370,7 +373,7 @@ class InColumns(History):
 
 
 def _set(history: History, **fields: object) -> None:
-    """Give fields to a history that is still being made."""
+    """Set fields of a frozen history during its construction."""
     for name, value in fields.items():
         object.__setattr__(history, name, value)
 
@@ -380,7 +383,7 @@ def _count(number: int, what: str) -> str:
 
 
 def _wanted(name: str, value: object) -> Set[Value]:
-    """The values that an operation may have in that field."""
+    """Validate a `filter` argument, and return the set of values that it matches."""
     if name not in Operation.__struct_fields__:
         raise UsageError(f"operations have no field {name!r}: the fields are {', '.join(Operation.__struct_fields__)}")
     try:
@@ -395,12 +398,12 @@ def _wanted(name: str, value: object) -> Set[Value]:
     return values
 
 
-def _items(what: str, given: Iterable[Any]) -> Iterable[Any]:
-    """The argument, if it can hold several. Raises UsageError that says what to write instead."""
+def _items(expected: str, argument: Iterable[Any]) -> Iterable[Any]:
+    """Return the argument if it is a suitable iterable. Otherwise, raise UsageError with advice."""
     if (
-        isinstance(given, Iterable)
-        and not isinstance(given, str | bytes | Mapping)
-        and not hasattr(given, "itertuples")
+        isinstance(argument, Iterable)
+        and not isinstance(argument, str | bytes | Mapping)
+        and not hasattr(argument, "itertuples")
     ):
-        return given
-    raise argument_error(f"History() takes {what}", given, as_history(given))
+        return argument
+    raise argument_error(f"History() takes {expected}", argument, as_history(argument))

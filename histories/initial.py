@@ -1,4 +1,4 @@
-"""The first values of a history: one for all keys, or one for each key. They are written in JSON."""
+"""The initial values of a history: one for all keys, or one per key. They are specified in JSON."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -13,38 +13,38 @@ from .value import to_value
 
 
 def parse(text: str) -> Value:
-    """The first values that `--initial` gives. Raises UsageError if the text is no JSON."""
+    """Parse the argument of `--initial`. Raises UsageError if it is not JSON."""
     try:
-        found = msgspec.json.decode(text)
-        if isinstance(found, dict) and found:
-            return BY_KEY, tuple((key, to_value(value)) for key, value in found.items())
-        return to_value(found)
+        decoded = msgspec.json.decode(text)
+        if isinstance(decoded, dict) and decoded:
+            return BY_KEY, tuple((key, to_value(value)) for key, value in decoded.items())
+        return to_value(decoded)
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
         examples = """0, '"none"', [1,2] or '{"x": 5, "y": 6}'"""
         raise UsageError(f"--initial {text}: expected a JSON value, or one per key, as in {examples}") from None
 
 
 def as_json(initial: Value) -> str:
-    """The text that `parse` reads."""
+    """Format initial values for `--initial`. This is the inverse of `parse`."""
     return msgspec.json.encode(of_keys(initial) or initial).decode()
 
 
 def of_keys(initial: Value) -> Mapping[str, Value] | None:
-    """The first value of each key, by the key as a text; None if all keys have the same."""
+    """Return the initial values indexed by `str(key)`, or None if all keys share one value."""
     pairs: Any = initial[1] if isinstance(initial, tuple) and len(initial) == 2 and initial[0] == BY_KEY else None
     return None if pairs is None else {str(key): value for key, value in pairs}
 
 
 def first_of(initial: Value, key: Value) -> Value:
-    """The first value of one key."""
-    each = of_keys(initial)
-    return initial if each is None else each.get(str(key))
+    """Return the initial value of one key."""
+    by_key = of_keys(initial)
+    return initial if by_key is None else by_key.get(str(key))
 
 
 def with_initial(history: History, initial: Value) -> History:
-    """The history with these first values, in place of those that its recorder gave.
+    """Return the history with its initial values replaced.
 
-    Raises UsageError if its format prescribes another one.
+    Raises UsageError if its format prescribes a different initial value.
     """
     if history.null_stands_for is not None:
         if initial not in (None, history.null_stands_for):

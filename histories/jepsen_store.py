@@ -14,10 +14,10 @@ from . import archives, files
 from .field_mapping import FieldMapping
 
 HISTORIES: Final = ("history.edn", "history.txt", "jepsen.log")
-"""The history of a test, the best first: without times, or with much else between the operations."""
+"""The files that hold a test's history, best first. The later ones lack timestamps or contain other output."""
 
 _MARKS: Final = frozenset(("results.edn", "test.fressian", "test.jepsen", "jepsen.log"))
-"""One of these is in every folder of a test."""
+"""Every test folder contains at least one of these files."""
 
 _ENDINGS: Final = (".png", ".svg", ".html", ".fressian", ".jepsen", ".json")
 
@@ -40,12 +40,12 @@ _BEGINNING: Final = 1 << 20
 
 
 class Store(Struct, frozen=True):
-    """The facts that the folder of a test holds beside its history."""
+    """The metadata in a test folder."""
 
     workload: str | None = None
     """One of WORKLOADS, if Maelstrom ran the test."""
     consistency_models: tuple[str, ...] = ()
-    """The names that Elle has for the levels which transactions must keep."""
+    """The required isolation levels, with Elle's names."""
     availability: float = 0.0
     """The share of operations that must be ok."""
     is_cut_short: bool = False
@@ -55,12 +55,12 @@ class Store(Struct, frozen=True):
 
 
 def file_of(path: str) -> str:
-    """The history of the test in the folder; any other path as it is."""
+    """Return the history file in a test folder. Any other path is returned unchanged."""
     return next(filter(os.path.isfile, (os.path.join(path, name) for name in HISTORIES)), path)
 
 
 def store_of(file: str, reading: FieldMapping | None) -> Store:
-    """The facts of the test whose history was read from the file. A file of another name is in no store."""
+    """Read the metadata for a history file. Its folder is used only if the file has a name from `HISTORIES`."""
     folder, name = os.path.split(file)
     final = _marked_final(file) if reading and "final?" in reading.fields.get("none", ()) else 0
     if not name.startswith(HISTORIES):  # it may be compressed
@@ -85,22 +85,22 @@ def _marked_final(file: str) -> int:
 
 
 def _beginning(folder: str, name: str) -> bytes:
-    with suppress(HistoryError):  # people keep only some files of a store
+    with suppress(HistoryError):  # Users often keep only some of the files.
         return files.read(os.path.join(folder, name), _BEGINNING)
     return b""
 
 
 def _logged_options(log: bytes) -> dict[str, list[str]]:
-    """The words of each option in the map that Jepsen prints at the start of its log, one option in a line."""
+    """Parse the options map at the start of a Jepsen log, which has one option per line, into lists of words."""
     test = re.search(rb"Running test:\r?\n(\{.*(?:\n .*)*)", log)
     found = re.findall(rb"(?m)^[ {]:([\w-]+)\s+([\[(#]\{?[^\])}]*|[^\s,}]+)", test[1] if test else b"")
     return {name.decode(): re.findall(r"[\w.-]+", value.decode(errors="replace")) for name, value in found}
 
 
 def _stored_options(test: bytes) -> dict[str, list[str]]:
-    """The same in `test.jepsen`, for a store without its log. Only options whose values are keywords are found.
+    """Extract the keyword-valued options from `test.jepsen`, for a store without a log.
 
-    The file is in Fressian. A keyword is a mark and a text, and a list of them begins with one or two bytes.
+    The file is in Fressian: a keyword is a tag followed by a string, and a list has a header of one or two bytes.
     """
     keyword = rb"\xca\xf7\xcd(?:\xe3.|[\xda-\xe1])([\w?-]+)"
     options = {}
@@ -112,7 +112,7 @@ def _stored_options(test: bytes) -> dict[str, list[str]]:
 
 
 def _workload(folder: str, options: dict[str, list[str]]) -> str | None:
-    """The workload in Maelstrom's options, else in the path `WORKLOAD/TIME`, else by the fields of its results."""
+    """Identify the Maelstrom workload from the options or, without them, the path `WORKLOAD/TIME` or the results."""
     if options:
         named = "".join(options.get("workload", ()))
         return named if "log-net-send" in options and named in WORKLOADS else None
@@ -126,16 +126,16 @@ def _workload(folder: str, options: dict[str, list[str]]) -> str | None:
 
 
 def histories(paths: Iterable[str]) -> Sequence[str]:
-    """The files that may be histories: of each folder of a test only one, and what Jepsen did not put there.
+    """Return the files that may be histories. From a test folder, keep one history and any files not written by Jepsen.
 
-    Folders in it hold the logs of nodes, and parts of the history for each key.
+    Its subfolders are skipped, because they hold node logs and per-key parts of the history.
     """
     by_folder: dict[str, dict[str, str]] = {}
     paths = list(paths)
     for file in paths:
         folder, name = os.path.split(file)
         by_folder.setdefault(folder, {})[name] = file
-    kept: set[str] = set()
+    selected: set[str] = set()
     tests: list[str] = []
     for folder in sorted(by_folder):
         names = by_folder[folder]
@@ -143,11 +143,11 @@ def histories(paths: Iterable[str]) -> Sequence[str]:
             continue
         recorded = next((name for name in HISTORIES if name in names), None)
         if recorded is None or _MARKS.isdisjoint(names):
-            kept.update(names.values())
+            selected.update(names.values())
             continue
         tests.append(folder)
-        kept.update(file for name, file in names.items() if name == recorded or not _is_of_jepsen(name))
-    return [file for file in paths if file in kept]
+        selected.update(file for name, file in names.items() if name == recorded or not _is_of_jepsen(name))
+    return [file for file in paths if file in selected]
 
 
 def _is_of_jepsen(name: str) -> bool:

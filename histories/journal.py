@@ -1,4 +1,4 @@
-"""Where a run records its events, one at a time, as they happen."""
+"""Journals, which record a run's events as they happen."""
 
 import os
 from pathlib import Path
@@ -36,7 +36,7 @@ class MemoryJournal:
 
 
 BINARY: Final = getattr(os, "O_BINARY", 0)
-"""Only Windows has the flag, and writes other line ends without it."""
+"""Disables newline translation on Windows."""
 
 
 class FileJournal:
@@ -83,7 +83,7 @@ class FileJournal:
         written = 0
         try:
             written = os.write(self._file, line)
-            while written < len(line):  # the disk is full or a signal came: only another attempt tells which
+            while written < len(line):  # A short write means a full disk or a signal. A retry shows which.
                 written += os.write(self._file, line[written:])
         except OSError as error:
             self._cut_off(written)
@@ -93,7 +93,7 @@ class FileJournal:
             ) from None
 
     def _cut_off(self, length: int) -> None:
-        """Remove the part of a line at the end. If even that fails, a reader reports the part and leaves it out."""
+        """Remove a partially written last line. If that fails, the reader will skip the line and report it."""
         try:
             os.ftruncate(self._file, os.fstat(self._file).st_size - length)
         except OSError:

@@ -1,4 +1,4 @@
-"""How a file names its clients and writes its times, so that reports can use the same words."""
+"""A file's client names and timestamp format, so that reports can match the file."""
 
 from typing import Final, Literal, TypeAlias
 
@@ -21,13 +21,13 @@ class Labels(Struct, frozen=True):
 
     times: Times = "clock"
     unit: int = 1
-    """The nanoseconds in the history for a 1 in the file."""
+    """Nanoseconds per time unit of the file."""
     zone: int = 0
-    """The nanoseconds by which the dates in the file are ahead of UTC."""
+    """The UTC offset of the file's dates, in nanoseconds."""
     clients: tuple[tuple[int, int | str], ...] = ()
-    """Each process whose number is not in the file, with its client there: a name, or the number of another process."""
+    """(process, client name or number in the file) for each process whose number was assigned by the reader."""
     anonymous: int = 0
-    """How many operations have no client in the file. Each is a process of its own."""
+    """The number of operations without a client. Each gets a separate process."""
 
 
 NO_LABELS: Final = Labels()

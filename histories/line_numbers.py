@@ -1,4 +1,4 @@
-"""Finds the line of an operation in its file, for a message. The quick readers keep no lines, so it reads again."""
+"""Finds an operation's line number for error messages. The fast readers do not record lines, so the file is reread."""
 
 import os
 from contextlib import suppress
@@ -15,13 +15,13 @@ from .formats.mapping.apply import apply
 from .history import History
 
 LARGEST: Final = 20_000_000
-"""The size in bytes up to which a file is read again. For a larger one the user would wait too long for a message."""
+"""The largest file to reread, in bytes. A larger file would delay the message too much."""
 
 
 def line_of(history: History, index: int, answer: bool, path: str, format: str | None, options: Options) -> int | None:
-    """The line with the invocation of an operation, or with its `answer`; None if it cannot be found.
+    """Return the line of an operation's invocation, or of its completion if `answer` is true, or None if unknown.
 
-    `history` was loaded from the file at `path`, with this format and these options.
+    `history` must have been loaded from `path` with this format and these options.
     """
     lines = history.columns.lines
     if lines is None and os.path.isfile(path):

@@ -1,4 +1,4 @@
-"""Histories that are recorded in several files, such as one for each client: finds such files, and joins them."""
+"""Detects and joins histories that are split across files, such as one file per client."""
 
 import os
 from collections import defaultdict
@@ -21,7 +21,7 @@ from .store import load_bytes, load_with
 
 
 class _Part(msgspec.Struct, frozen=True):
-    """The facts about a file that show whether it belongs with others."""
+    """A summary of one file, for deciding whether it belongs to the same run as others."""
 
     path: str
     clients: frozenset[int | str]
@@ -88,7 +88,7 @@ def joined(name: str, paths: Sequence[str], format: str | None, options: Options
 
 
 def _with_client(record: Record, part: _Part | None, share_clients: bool) -> Record:
-    """The record with a client that no other file has, as when each process numbers its threads from 0."""
+    """Make the record's client unique across files, for example if each process numbers its threads from 0."""
     if part is None:
         return record
     if part.client_field is None:
@@ -101,7 +101,7 @@ def _with_client(record: Record, part: _Part | None, share_clients: bool) -> Rec
 
 
 def _neighbours(paths: Sequence[str]) -> list[list[str]]:
-    """The files of each folder. Those that are alone in theirs, such as `client-1/log.csv`, form one more group."""
+    """Group files by folder. Files that are alone in their folders, such as `client-1/log.csv`, form one more group."""
     folders = defaultdict(list)
     for path in paths:
         folders[os.path.dirname(path)].append(path)
@@ -111,19 +111,22 @@ def _neighbours(paths: Sequence[str]) -> list[list[str]]:
 
 def _candidates(paths: Sequence[str], format: str | None, options: Options) -> list[_Part]:
     """The files that may be parts. A collection of whole histories is recognized early, so that few are read twice."""
-    found: list[_Part] = []
+    parts: list[_Part] = []
     for path in paths:
         if (part := _part(path, format, options)) is None:
             continue
-        if found and len(part.clients & found[-1].clients) > 1:
+        if parts and len(part.clients & parts[-1].clients) > 1:
             return []
         if part.clients or part.is_sequential:
-            found.append(part)
-    return found
+            parts.append(part)
+    return parts
 
 
 def _part(path: str, format: str | None, options: Options) -> _Part | None:
-    """None unless the file has another recorder's operations with times, and can be read again, unlike a pipe."""
+    """Summarize a third-party file with timestamped operations.
+
+    Return None for other files, and for pipes (read once).
+    """
     if path == "-" or (os.path.exists(path) and not os.path.isfile(path)):
         return None
     try:

@@ -12,21 +12,21 @@ Outcome = Literal["ok", "fail", "info"]
 
 
 BY_KEY: Final = "#by-key"
-"""Marks first values that differ between keys: `(BY_KEY, (("x", 5), ("y", 6)))`."""
+"""Marks per-key initial values: `(BY_KEY, (("x", 5), ("y", 6)))`."""
 
 
 def is_of_lock(f: str) -> bool:
-    """Whether `f` acquires or releases a lock.
+    """Return whether `f` acquires or releases a lock.
 
-    A lock knows its holder by the process, so that a process keeps its number after an unknown outcome; elsewhere what
-    follows is on a new process.
+    A lock's holder is identified by its process, so the process keeps its number after an unknown outcome. For other
+    operations, the client continues as a new process.
     """
     return f.lower().replace("_", "").replace("-", "") in _LOCKS
 
 
 ACQUIRES: Final = "lock trylock tryacquire getlock acquirelock takelock obtain"
 RELEASES: Final = "unlock releaselock droplock relinquish"
-"""What else recorders call the operations of a lock, in small letters alone."""
+"""Other names of lock operations, in lowercase and without separators."""
 
 _LOCKS: Final = frozenset(("acquire", "release", *ACQUIRES.split(), *RELEASES.split()))
 

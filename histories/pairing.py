@@ -1,4 +1,4 @@
-"""Pairs invocations and completions into operations, and takes operations apart into these events again."""
+"""Converts between events (invocations and completions) and operations. An event's *rank* is its position."""
 
 from collections.abc import Iterable, Sequence
 from heapq import heappop, heappush
@@ -14,12 +14,12 @@ from .value import ATOMS, to_key, to_value
 
 
 def paired(events: Iterable[Event]) -> tuple[tuple[Operation, ...], tuple[NemesisEvent, ...]]:
-    """The operations that the events make, and the events of the nemesis. Raises `HistoryError`."""
+    """Pair the events, and return the operations and the nemesis events. Raises `HistoryError`."""
     return _Pairing().pair(events)
 
 
 def events_of(operations: Iterable[Operation]) -> list[Invocation | Completion]:
-    """The events of the operations by rank. A completion `info` has no rank of its own: it fills one left over."""
+    """Return the operations' events in rank order. An `info` completion has no stored rank, so it fills a gap."""
     events: list[tuple[int, Invocation | Completion]] = []
     unknown: list[Operation] = []
     for operation in operations:
@@ -35,7 +35,7 @@ def events_of(operations: Iterable[Operation]) -> list[Invocation | Completion]:
 
 
 class _Pairing:
-    """Pairs the events of one history. Raises `HistoryError` while it stands at the event that breaks a rule."""
+    """Pairs the events of one history. Raises `HistoryError` at an invalid event, before it consumes the next one."""
 
     def __init__(self) -> None:
         self.invocations: list[tuple[int, Invocation]] = []
@@ -100,7 +100,7 @@ class _Pairing:
             self.busy.pop(process, None)
 
     def _is_of_lock(self, process: int, event: Invocation) -> bool:
-        """Whether both this and the last operation of the process are of locks, and that was not answered."""
+        """Return whether the event and the process's unfinished operation are both lock operations."""
         last = self.position[self.busy[process]]
         return is_of_lock(event.f) and is_of_lock(self.invocations[last][1].f)
 
@@ -148,7 +148,7 @@ def _operation(index: int, invoked: tuple[int, Invocation], completed: tuple[int
 def _fill_gaps(
     events: Sequence[tuple[int, Invocation | Completion]], unknown: Iterable[Operation]
 ) -> list[Invocation | Completion]:
-    """The events with the completions `info` of the operations in the gaps of the ranks, earliest completed first."""
+    """Insert the `info` completions into gaps between the ranks, each after its invocation and earliest first."""
     filled: list[Invocation | Completion] = []
     called = {operation.call: operation for operation in unknown}
     eligible: list[tuple[int, int, Operation]] = []

@@ -1,4 +1,4 @@
-"""Tells the files in a folder that may hold histories from those that hold results, settings or notes."""
+"""Distinguishes history files from results, settings and notes in the same folder."""
 
 import os
 from typing import Final
@@ -11,14 +11,14 @@ from .formats.detect import has_operations
 from .store import load_with
 
 BEGINNING: Final = 1 << 20
-"""How many bytes of a file show its format, if it has one."""
+"""The number of leading bytes used to detect the format."""
 
 _OF_RECORDS: Final = (".csv", ".jsonl", ".ndjson", ".tsv")
 _OF_SQL: Final = frozenset({"begin", "commit", "select", "insert", "update", "delete"})
 
 
 def may_be_history(path: str) -> bool:
-    """Whether the file is a history, or looks like one that is refused. A check must not pass without such a file.
+    """Return whether the file is a history, or resembles a malformed one. A check must not silently skip such a file.
 
     Raises `HistoryError` if it cannot be read.
     """

@@ -10,60 +10,61 @@ from .history import History
 from .operation import Operation, Value
 
 READS: Final = frozenset({"read", "get"})
-"""Operations that are about what they answered; others are about what they were given."""
+"""Operations whose relevant value is the output. For all others, it is the input."""
 
 
 def sizes(history: History) -> Mapping[Value, int]:
-    """How many operations there are on each key, by the order of first use."""
-    columns, found = history.columns, dict[Value, int]()
-    for (number, _), many in pairs(columns.key, columns.outcome).items():
+    """Count the operations on each key, in order of first use."""
+    columns, totals = history.columns, dict[Value, int]()
+    for (number, _), size in pairs(columns.key, columns.outcome).items():
         key = columns.values[number]
-        found[key] = found.get(key, 0) + many
-    return found
+        totals[key] = totals.get(key, 0) + size
+    return totals
 
 
 def on_keys(history: History, keys: Collection[Value]) -> Mapping[Value, list[Operation]]:
-    """The operations on these keys, by the order of first use."""
+    """Return the operations on each of these keys, in order of first use."""
     numbers = _numbers(history, keys)
-    found: dict[Value, list[Operation]] = {}
+    by_key: dict[Value, list[Operation]] = {}
     for operation in history.at(rows_with(history.columns.key, numbers)):
-        found.setdefault(operation.key, []).append(operation)
-    return found
+        by_key.setdefault(operation.key, []).append(operation)
+    return by_key
 
 
 def given(history: History, value: Value) -> tuple[Operation, ...]:
-    """The operations on any key whose input is the value, or a list with it."""
+    """Return the operations, on any key, whose input is the value or a list that contains it."""
     inputs = {number: history.columns.values[number] for number in distinct(history.columns.input)}
     numbers = {number for number, it in inputs.items() if it == value or (isinstance(it, tuple) and value in it)}
     return history.at(rows_with(history.columns.input, numbers))
 
 
 def _numbers(history: History, keys: Iterable[Value]) -> Set[int]:
-    wanted = {*keys}
-    return {number for number in distinct(history.columns.key) if history.columns.values[number] in wanted}
+    key_set = {*keys}
+    return {number for number in distinct(history.columns.key) if history.columns.values[number] in key_set}
 
 
 def concerning(
     history: History, key: Value, values: Iterable[Value], places: Iterable[int] = ()
 ) -> tuple[Operation, ...]:
-    """The operations on a key that were given or answered one of the values, and those at `places`.
+    """Return the operations on a key whose input or output matches one of the values, plus those at the indices
+    `places`.
 
-    Values count alone and in lists, in whatever type they are written: 5 as "5" too. None counts always, except as the
-    input of a read and the answer to anything else.
+    Values also match inside lists and across types, so 5 matches "5". None always matches, except as the input of a
+    read or the output of any other operation.
     """
     parts = {part for value in values for part in (value if isinstance(value, tuple) else (value,))}
-    wanted = {None, *values, *parts, *map(str, parts)}
+    targets = {None, *values, *parts, *map(str, parts)}
 
     def concerns(value: Value) -> bool:
-        return value in wanted or str(value) in wanted or (isinstance(value, tuple) and any(map(concerns, value)))
+        return value in targets or str(value) in targets or (isinstance(value, tuple) and any(map(concerns, value)))
 
     columns = history.columns
-    simple = wanted | {int(each) for each in wanted if type(each) is str and re.fullmatch(r"-?[0-9]{1,99}", each)}
+    simple = targets | {int(each) for each in targets if type(each) is str and re.fullmatch(r"-?[0-9]{1,99}", each)}
     are_simple = {*map(type, columns.values)} <= {int, str, type(None)}
-    concerned = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
-    nothing = {number for number in concerned if columns.values[number] is None}
+    matching = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
+    nulls = {number for number in matching if columns.values[number] is None}
     reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
-    asking, others = (rows_with(columns.f, each) for each in (reads, distinct(columns.f) - reads))
-    rows = among(asking, columns.output, concerned) + among(asking, columns.input, concerned - nothing)
-    rows += among(others, columns.input, concerned) + among(others, columns.output, concerned - nothing)
+    read_rows, other_rows = (rows_with(columns.f, each) for each in (reads, distinct(columns.f) - reads))
+    rows = among(read_rows, columns.output, matching) + among(read_rows, columns.input, matching - nulls)
+    rows += among(other_rows, columns.input, matching) + among(other_rows, columns.output, matching - nulls)
     return history.at(sorted({*among(rows, columns.key, _numbers(history, (key,))), *places}))

@@ -1,4 +1,4 @@
-"""Where a history came from. Its parts keep this, so that the open questions of its file stay open in them."""
+"""A history's origin. Subsets inherit it, so that they keep the file's ambiguities."""
 
 from collections.abc import Callable, Sequence
 from typing import Generic, TypeVar
@@ -13,7 +13,7 @@ H = TypeVar("H")
 
 
 class File(Struct, Generic[H], frozen=True):
-    """A file that may be read in several ways. `read` takes further options, and `loaded` is what it gives without."""
+    """A file that can be reread. `read` takes additional options, and `loaded` is its result without any."""
 
     read: Callable[[Options], H]
     loaded: H
@@ -23,15 +23,15 @@ class Source(Struct, Generic[H], frozen=True):
     """The facts about the origin of a history."""
 
     reading: FieldMapping | None = None
-    """How the file of another recorder was read."""
+    """The field mapping of a third-party file."""
     file: File[H] | None = None
-    """That file, because other options or a model of the user could give another history."""
+    """The file, for rereading it with different options or for a custom model."""
     began: int | None = None
-    """When its run began, if it comes from one. Reports count times from there."""
+    """The start time of the run, if the history comes from one. Reports show times relative to it."""
     null_stands_for: int | None = None
-    """The first value that the format of the file prescribes. Reads of it were loaded as reads of null."""
+    """The initial value that the file format prescribes. Reads of it were loaded as reads of null."""
     unjudged: str = ""
-    """What the history lacks, if that could hide a violation. Then no verdict is valid, and this is the reason."""
+    """Describes missing data that could hide a violation. If set, the history cannot be reported as valid."""
 
 
 def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:
@@ -40,10 +40,10 @@ def is_part(part: Sequence[Operation], whole: Sequence[Operation]) -> bool:
 
 
 def same_part(part: Sequence[Operation], whole: Sequence[Operation], reread: Sequence[Operation]) -> list[Operation]:
-    """The operations of `reread` that stand where those of `part` stand in `whole`: the same records, read otherwise.
+    """Return the operations of `reread` at the positions that `part` has in `whole`.
 
-    If they cannot be told, because the part has operations of its own or the readings pair or order the records
-    differently, this is all of `reread`. So a violation that the other reading shows is never left out.
+    If they cannot be matched, because `part` has other operations or the records were paired or ordered differently,
+    return all of `reread`. This way, no violation in it is missed.
     """
     same_times = [each.invoked for each in whole] == [each.invoked for each in reread]
     same_processes = [each.process for each in whole] == [each.process for each in reread]

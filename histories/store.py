@@ -72,22 +72,22 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
 
 
 def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
-    """The history in the records of a file with this name."""
+    """Parse a history from a file's content, trying the transaction readers first."""
     try:
-        found = None if format or OWN_MODEL in options else transactions.read(name, data, options)
-        return read(name, data, format, options) if found is None else found
+        history = None if format or OWN_MODEL in options else transactions.read(name, data, options)
+        return read(name, data, format, options) if history is None else history
     except HistoryError:
         transactions.refuse_log_without_results(name, data)
         raise
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
-    """The file that is meant. Of a run directory, or of what Jepsen leaves of a test, that is the one history in it."""
+    """Resolve a run directory or a Jepsen test folder to its history file. Return other paths unchanged."""
     if not isinstance(path, str | bytes | os.PathLike):
-        given = "this history is already loaded" if isinstance(path, History) else as_history(path)
-        raise argument_error("load() takes the path of a file", path, given)
-    inside = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
-    return next(filter(os.path.isfile, inside), path) if os.path.isdir(path) else path
+        advice = "this history is already loaded" if isinstance(path, History) else as_history(path)
+        raise argument_error("load() takes the path of a file", path, advice)
+    candidates = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
+    return next(filter(os.path.isfile, candidates), path) if os.path.isdir(path) else path
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:
@@ -122,10 +122,10 @@ def _packed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
 
 
 def _format_of(path: "Path") -> str:
-    """The format that a file is written in which has that name. Raises UsageError if it promises another one."""
+    """Choose the output format from the suffix. Raises UsageError for a table format such as `.csv`."""
     if path.suffix.lower() in _TABLES:
-        others = "for other formats, export the data frame from history.to_pandas()"
-        raise UsageError(f"{path}: save() writes JSON Lines, and EDN for Jepsen: {others}")
+        advice = "for other formats, export the data frame from history.to_pandas()"
+        raise UsageError(f"{path}: save() writes JSON Lines, and EDN for Jepsen: {advice}")
     return "jepsen" if path.suffix.lower() == ".edn" else "splitbrain"
 
 

@@ -1,4 +1,4 @@
-"""The time limit for reading a file. The loops over its records look at it."""
+"""A cooperative time limit for reading a file, checked by the loops over its records."""
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -10,33 +10,33 @@ from typing import Final, TypeVar
 T = TypeVar("T")
 
 BETWEEN_LOOKS: Final = 1000
-"""How many records are handled between two looks at the clock. So a shorter file is always read."""
+"""The number of records between clock checks. A shorter file never times out."""
 
 _END: Final = ContextVar("end of reading", default=inf)
 
 
 class OutOfTimeError(Exception):
-    """The time was used up. It is no HistoryError, which would mean that the file does not allow the reading."""
+    """The time limit expired. This is not a HistoryError, which would mean that the field mapping does not fit."""
 
 
 @contextmanager
 def time_limit(seconds: float | None) -> Iterator[None]:
-    """Readers in this block raise OutOfTimeError after so many seconds."""
-    before = _END.set(inf if seconds is None else monotonic() + seconds)
+    """Make readers in this block raise OutOfTimeError after `seconds`."""
+    token = _END.set(inf if seconds is None else monotonic() + seconds)
     try:
         yield
     finally:
-        _END.reset(before)
+        _END.reset(token)
 
 
 def require_time(records: int) -> None:
-    """Raises OutOfTimeError if there is no time for a pass over so many records."""
+    """Raise OutOfTimeError if the limit has expired, unless the record count is below `BETWEEN_LOOKS`."""
     if records >= BETWEEN_LOOKS and monotonic() > _END.get():
         raise OutOfTimeError
 
 
 def in_time(records: Iterable[T]) -> Iterator[T]:
-    """The records, as long as there is time."""
+    """Yield the records, checking the time limit periodically."""
     for count, record in enumerate(records):
         if not count % BETWEEN_LOOKS:
             require_time(count)

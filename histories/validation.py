@@ -1,4 +1,4 @@
-"""Operations that somebody built by hand: checked, and put in order, like those of a file."""
+"""Validates and orders the operations that are passed to `History()`."""
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 from operator import attrgetter
@@ -16,11 +16,11 @@ from .value import ATOMS, require_key, to_value
 
 
 def built(given: Iterable[object]) -> tuple[tuple[Operation, ...], bool]:
-    """The operations with plain values, in the order of their invocations, and whether that order is coarse.
+    """Return the normalized operations in invocation order, and whether that order is coarse (see `History`).
 
-    `call` and `return_` may be any numbers that tell the order, such as times. Operations of several histories, each
-    with positions of its own, are ordered by the times `invoked` and `completed`. Coarse: see `History`. Raises
-    `HistoryError` for what is no operation, or could not have happened.
+    `call` and `return_` may be any numbers that order the events, such as timestamps. Operations merged from several
+    histories have clashing positions, and are ordered by `invoked` and `completed` instead. Raises `HistoryError` for
+    an item that is not a consistent operation.
     """
     operations: Any = tuple(given)
     if not _are_plain(operations):
@@ -31,16 +31,16 @@ def built(given: Iterable[object]) -> tuple[tuple[Operation, ...], bool]:
             raise HistoryError(f"{_name(operation)} {times}")
     are_numbered = len({*map(attrgetter("index"), operations)}) == len(operations)
     if not are_numbered and len({*map(attrgetter("call"), operations)}) < len(operations):
-        operations = tuple(map(_by_times, operations))  # of several histories, each with positions of its own
+        operations = tuple(map(_by_times, operations))  # They come from several histories.
     operations, coarse = (operations, False) if _have_positions(operations) else _with_positions(operations)
     operations = tuple(sorted(operations, key=attrgetter("call")))
     if not are_numbered:
-        operations = tuple(replace(operation, index=place) for place, operation in enumerate(operations))
+        operations = tuple(replace(operation, index=index) for index, operation in enumerate(operations))
     return operations, coarse
 
 
 def _are_plain(operations: Sequence[object]) -> bool:
-    """Whether nothing has to be done about any of them. Column by column, as there may be a million."""
+    """Return whether no operation needs conversion. It checks column by column, which is faster for long histories."""
     if not {*map(type, operations)} <= {Operation}:
         return False
     ended = zip(map(attrgetter("outcome"), operations), map(type, map(attrgetter("return_"), operations)), strict=True)
@@ -51,7 +51,7 @@ def _are_plain(operations: Sequence[object]) -> bool:
 
 _NONE: Final = type(None)
 _ENDINGS: Final = frozenset((("ok", int), ("fail", int), ("fail", _NONE), ("info", _NONE)))
-"""Outcomes with the type of `return_`."""
+"""The valid combinations of an outcome and the type of `return_`."""
 _PLAIN: Final[Mapping[str, Set[type]]] = {
     **dict.fromkeys(("index", "process", "call", "invoked"), frozenset((int,))),
     "completed": frozenset((int, _NONE)),
@@ -75,24 +75,25 @@ def _checked(operation: object) -> Operation:
     return operation
 
 
-def _why_none(given: object) -> str:
-    """Why this is no operation, and what to do."""
-    kind = type(given).__name__
-    if isinstance(given, Invocation | Completion | NemesisEvent):
+def _why_none(item: object) -> str:
+    """Return the error message for an item that is not an `Operation`."""
+    kind = type(item).__name__
+    if isinstance(item, Invocation | Completion | NemesisEvent):
         return f"{kind} is an event, not an operation: use History.from_events(events)"
     if kind == "Operation":
-        kind = f"{type(given).__module__}.{kind}"
-    if isinstance(given, Mapping):
+        kind = f"{type(item).__module__}.{kind}"
+    if isinstance(item, Mapping):
         return f"{kind} is not an operation: use History.from_records(records)"
     return f"{kind} is not an operation: a history is made of splitbrain.Operation objects"
 
 
 def _plain(operation: Operation) -> Operation:
-    """The operation with what its values stand for: numpy's 3 is 3."""
+    """Convert the operation's fields to built-in types, such as NumPy integers to `int`, and validate them."""
     fields = {name: to_value(getattr(operation, name)) for name in Operation.__struct_fields__}
     for name, kind in _KINDS.items():
         value: Any = fields[name]
-        if kind is int and type(value) is float and value.is_integer():  # as pandas has integers beside missing ones
+        # pandas stores integer columns with gaps as floats.
+        if kind is int and type(value) is float and value.is_integer():
             value = fields[name] = int(value)
         if type(value) is not kind and not (value is None and name in _OPTIONAL):
             raise HistoryError(f"{_name(operation)}: {name} is {value!r}: use {_WORDS[kind]}")
@@ -115,7 +116,7 @@ def _name(operation: Operation) -> str:
 
 
 def _by_times(operation: Operation) -> Operation:
-    """The operation with its times for positions."""
+    """Use the operation's timestamps as its event positions."""
     if operation.return_ is not None and operation.completed is None:
         raise HistoryError("two operations have the same index and the same call: number the operations from 0")
     return replace(
@@ -124,7 +125,7 @@ def _by_times(operation: Operation) -> Operation:
 
 
 def _have_positions(operations: Sequence[Operation]) -> bool:
-    """Whether every call and every return has a position of its own."""
+    """Return whether all calls and returns have distinct positions in the valid range."""
     calls = [operation.call for operation in operations]
     returns = [operation.return_ for operation in operations if operation.return_ is not None]
     positions = {*calls, *returns}
@@ -136,7 +137,7 @@ def _have_positions(operations: Sequence[Operation]) -> bool:
 
 
 def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, ...], bool]:
-    """The operations with positions for the times, or whatever it was that told their order."""
+    """Replace `call` and `return_` with consecutive event positions. Also return whether the order is coarse."""
     order, coarse = in_time_order(*([*map(attrgetter(name), operations)] for name in ("process", "call", "return_")))
     calls = {event: position for position, event in enumerate(order) if event >= 0}
     returns = {~event: position for position, event in enumerate(order) if event < 0}
@@ -145,5 +146,5 @@ def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, .
             "several processes return and call again at one position: give each event a position of its own, "
             "or set `call` and `return_` to the times in `invoked` and `completed`"
         )
-    placed = [replace(operations[place], call=call, return_=returns.get(place)) for place, call in calls.items()]
+    placed = [replace(operations[index], call=call, return_=returns.get(index)) for index, call in calls.items()]
     return tuple(placed), coarse

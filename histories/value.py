@@ -1,4 +1,4 @@
-"""Converts Python data to the values that histories are made of, and these to JSON."""
+"""Converts Python data to history values, and history values to JSON."""
 
 import math
 from enum import Enum
@@ -11,35 +11,35 @@ from .operation import Value
 Json: TypeAlias = "bool | int | float | str | list[Json] | None"
 
 ATOMS: Final = frozenset((type(None), bool, int, str))
-"""Types whose objects are values as they stand. (Not float: NaN and the infinities are not.)"""
+"""Types that are always valid values. Floats are excluded, because NaN and the infinities are invalid."""
 
 SCALARS: Final = ATOMS | {float}
-"""Types whose objects hold no others."""
+"""The non-container types."""
 
 MAX_DEPTH: Final = 100
 """How deep lists may be nested in one value."""
 
 
 def to_value(raw: object) -> Value:
-    """The value that `raw` stands for: lists become tuples, at every depth, and enums and numpy's numbers plain ones.
+    """Convert to a history value: lists become tuples at every depth, and enums and NumPy numbers become built-ins.
 
-    Raises `HistoryError` for what cannot be a value: objects, NaN and the infinities (they are unequal to what is read
-    back), bytes, and lists nested deeper than `MAX_DEPTH`.
+    Raises `HistoryError` for other objects, bytes, lists nested deeper than `MAX_DEPTH`, and NaN and the infinities,
+    which do not survive saving and loading.
     """
     return _to_value(raw, MAX_DEPTH)
 
 
 def to_key(raw: object) -> Value:
-    """The key that `raw` stands for. Raises `HistoryError` if it cannot be one."""
+    """Convert to a key. Raises `HistoryError` if it is not a valid one."""
     key = to_value(raw)
     require_key(key)
     return key
 
 
 def require_key(key: Value) -> None:
-    """Raises `HistoryError` if the value is no key.
+    """Raise `HistoryError` if the value is not a valid key.
 
-    Python takes 1, 1.0 and True for the same key, JSON does not, so only integers pass.
+    Python treats 1, 1.0 and True as the same key, but JSON does not, so floats and booleans are rejected.
     """
     if isinstance(key, tuple):
         for item in key:
@@ -49,7 +49,7 @@ def require_key(key: Value) -> None:
 
 
 def to_json(value: Value) -> Json:
-    """The value with lists for tuples, as JSON has it. `to_value(to_json(value)) == value`."""
+    """Convert tuples to lists. `to_value(to_json(value)) == value`."""
     if isinstance(value, tuple):
         return [to_json(item) for item in value]
     return value
@@ -72,9 +72,9 @@ def _to_value(raw: object, depth: int) -> Value:
         return int(raw)
     if isinstance(raw, str):
         return str.__str__(raw)
-    if depth and callable(plain := getattr(raw, "tolist", None)):  # numpy's numbers, truths and arrays
+    if depth and callable(plain := getattr(raw, "tolist", None)):  # NumPy scalars and arrays
         return _to_value(plain(), depth - 1)
-    if type(raw).__name__ in ("NAType", "NaTType"):  # what pandas has for null
+    if type(raw).__name__ in ("NAType", "NaTType"):  # pandas' missing values
         return None
     kind = "an object" if isinstance(raw, dict) else f"of type {type(raw).__name__}"
     raise HistoryError(f"a value is {kind}: use null, booleans, numbers, strings and lists of those")

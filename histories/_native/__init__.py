@@ -1,4 +1,4 @@
-"""Native code for histories: C++ headers without Python in them, behind one binding."""
+"""Native history readers and column functions: Python-independent C++ headers behind one binding."""
 
 from splitbrain.support import native
 

@@ -1,22 +1,20 @@
 from array import array
 from collections.abc import Sequence
 
-# Columns as bytes, in the order of those of histories.columns.Columns; places where other lines begin and end, of type
-# `q`; the values as one list in JSON.
+# The columns as bytes, in the field order of histories.columns.Columns; the offsets of other lines (type `q`); and the
+# values as one JSON list.
 Columns = tuple[bytes, ...]
-# Of operations that went onto fresh processes: how many, the line and the process of the first.
+# The number of operations that were moved to new processes, and the line and process of the first.
 Split = tuple[int, int, int]
 # Of type `q`: each fresh process, and the recorder's process that it continues.
 Continued = bytes
-# Columns; for each value, as what it stands somewhere (see Place in foreign.hpp); those after one of unknown
-# outcome, and those while another one was open; how many connect-errors there are; and whether the order is coarse.
+# Columns; each value's `Place` flags (see foreign.hpp); the splits after an unknown outcome and during a pending
+# operation; the number of connect errors; whether the order is coarse; and the continued processes.
 Foreign = tuple[Columns, bytes, Split, Split, int, int, Continued]
-# Columns; the two splits; for each operation, whether its output is said outright; the values for which the list has
-# null: number, begin and end of their text; the names of other fields; and whether there are times (1) and fields for
-# keys (2).
+# `_NativeJepsen` in formats/known_formats.py names and describes these fields.
 Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued]
 
-# What column_functions.py needs: columns are arrays of their types.
+# For column_functions.py, which documents the type code of each array.
 def distinct(column: array[int], /) -> Sequence[int]: ...
 def pairs(column: array[int], small: array[int], /) -> Sequence[tuple[tuple[int, int], int]]: ...
 def first_overlap(process: array[int], call: array[int], return_: array[int], /) -> int: ...

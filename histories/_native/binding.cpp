@@ -1,5 +1,5 @@
-// The native reader of JSON Lines, and passes over columns, as a Python module in the limited API. What it gives is in
-// plain.py and column_functions.py.
+// Python bindings for the history readers and column functions, using the limited API. See _reader.pyi for the return
+// values.
 #include "../../splitbrain/support/python.hpp"
 
 #include <exception>
@@ -17,7 +17,7 @@ namespace {
 
 using namespace splitbrain;
 
-// Runs the body without the GIL. What it is given lets Python look after Ctrl-C.
+// Runs `body(pause)` without the GIL. The body calls `pause` periodically, so that Python can handle Ctrl-C.
 template <class Body>
 void without_gil(Body body) {
     PyThreadState* state = PyEval_SaveThread();
@@ -73,7 +73,7 @@ PyObject* result_of(Jepsen<in_json>& reader, Text data) {
                          reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continued()));
 }
 
-// Reads the buffer, from a place on; an empty tuple if it is not plain.
+// Reads the buffer from an offset. Returns an empty tuple if it is not plain.
 template <class Reader>
 PyObject* read(PyObject*, PyObject* arguments) {
     Py_buffer data{};
@@ -88,14 +88,14 @@ PyObject* read(PyObject*, PyObject* arguments) {
     } catch (const PythonError&) {
     } catch (const NotPlain&) {
         result = Py_BuildValue("()");
-    } catch (const std::exception&) {  // there is no memory for it
+    } catch (const std::exception&) {  // out of memory
         PyErr_NoMemory();
     }
     PyBuffer_Release(&data);
     return result;
 }
 
-// A column that the caller has as an array of such elements.
+// A typed view of a Python array.
 template <class Element>
 class Column {
 public:
@@ -114,7 +114,7 @@ private:
     Py_buffer view_{};
 };
 
-// The number of rows that all the columns have.
+// Returns the columns' common length. Raises ValueError if they differ.
 template <class First, class... Others>
 size_t rows_of(const First& first, const Others&... others) {
     if (((first.size() != others.size()) || ...)) {
@@ -130,7 +130,7 @@ void append(PyObject* list, PyObject* item) {
     if (failed) throw PythonError{};
 }
 
-// Calls the body with a new list, and gives the list.
+// Calls the body with a new Python list, and returns the list.
 template <class Body>
 PyObject* listed(Body body) {
     PyObject* list = PyList_New(0);

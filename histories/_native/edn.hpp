@@ -1,4 +1,4 @@
-// EDN, cut into forms. Most can be told in JSON; the others are kept as text, for somebody who knows more of EDN.
+// Splits EDN into forms. Most can be converted to JSON; the rest stay as text for the Python parser.
 #pragma once
 
 #include <string>
@@ -8,13 +8,13 @@
 
 namespace splitbrain {
 
-// Goes through the forms of a text. Plain is what Clojure's printer writes: ASCII outside of strings, no comments,
-// nothing that is discarded.
+// Iterates over the forms of a text. Plain input is like the output of Clojure's printer: ASCII outside strings, with
+// no comments or discarded forms.
 class Forms {
 public:
     Forms(Text data, size_t begin) : data_(data), at_(data.data() + begin), end_(data.data() + data.size()) {}
 
-    // What comes next that is not white space; 0 at the end.
+    // Skips whitespace and peeks at the next character. Returns 0 at the end.
     char next() {
         while (at_ < end_ && is_space(*at_)) ++at_;
         return at_ < end_ ? *at_ : '\0';
@@ -24,7 +24,7 @@ public:
 
     size_t place() const { return static_cast<size_t>(at_ - data_.data()); }
 
-    // The form with its tags. Its brackets may be of the wrong kind, and what is in it may be no atoms.
+    // Consumes a form with its tags. It does not check that bracket types match, or that atoms are valid.
     Text form() {
         next();
         const char* begin = at_;
@@ -88,10 +88,10 @@ private:
     const char *at_, *end_;
 };
 
-// Tells one form in JSON.
+// Converts one form to JSON.
 class InJson {
 public:
-    // Appends the form; false, with nothing appended, if that takes more than a look.
+    // Appends the form. Returns false, with nothing appended, if it has no simple JSON equivalent.
     static bool append(Text form, std::string& json) {
         const size_t size = json.size();
         InJson told(form, json);
@@ -158,7 +158,7 @@ private:
         return is_number(text);
     }
 
-    // Whether it is a number with the same text in JSON, of a size that nobody has to think about.
+    // Whether the number is spelled the same in JSON, and is short enough to rule out overflow.
     static bool is_number(Text text) {
         size_t at = text[0] == '-', begin = at;
         const auto digits = [&] {
@@ -172,7 +172,7 @@ private:
         return text[at++] == '.' && digits() > 0 && at == text.size() && text.size() < 30;
     }
 
-    // Of names and numbers that are nothing else.
+    // Whether the character can occur in a simple name or number.
     static bool is_of_name(char c) {
         return Forms::is_letter(c) || (c >= '0' && c <= '9') || (c != '\0' && std::strchr("-_.:/*+!?<>=", c));
     }

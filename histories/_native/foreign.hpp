@@ -1,5 +1,5 @@
-// Files of other recorders: events in real-time order, and paired operations. Plain is who numbers processes, and tells
-// apart by them which operation a completion is of.
+// Readers for the `events` and `paired` formats. A file is plain if its processes are numbers, and each completion
+// matches exactly one pending operation of its process.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace splitbrain {
 
-// What both give. Of outputs it is for others to say what they mean.
+// The result of both readers. Outputs are interpreted later, in Python.
 class Foreign {
 public:
     Interned texts;
@@ -18,9 +18,9 @@ public:
     Processes processes;
     std::vector<int64_t> others;
     int64_t connect_errors = 0;
-    // Whether nobody knows the order of some events: see time_order.py.
+    // Whether the order of some events is unknown: see time_order.py.
     bool coarse = false;
-    // Where each text stands, up to the last one that has a Place.
+    // The `Place` flags of each interned text, up to the last text that has any.
     std::vector<uint8_t> places;
 
 protected:
@@ -34,7 +34,7 @@ protected:
         return number;
     }
 
-    // The known fields of a line; false if it has others. Their names are kept: it is for others to say whether they matter.
+    // Extracts a line's known fields. Returns false if it has others, whose names are saved for Python to examine.
     template <size_t Names>
     bool fields(Text line, const Text (&known)[Names], Text (&values)[Names]) {
         static_assert(Names < std::extent_v<decltype(successors_)>);
@@ -81,7 +81,7 @@ private:
             return;
         }
         const int64_t place = values[index].empty() ? last_ + 1 : integer(values[index]);
-        require(at >= latest_ && place > last_);  // in another order than they happened in
+        require(at >= latest_ && place > last_);  // Out-of-order events are sorted in Python.
         latest_ = at, last_ = place;
         std::vector<int64_t>& open = open_[by];
         if (values[type] == "\"invoke\"") {
@@ -101,20 +101,21 @@ private:
         open.erase(completed);
     }
 
-    // The one of these operations that has this function and key, as far as a completion repeats them.
+    // Finds the pending operation that matches the completion's function and key, where it has them.
     std::vector<int64_t>::iterator completed_by(std::vector<int64_t>& open, int32_t what, int32_t on) const {
         const auto fits = [&](int64_t operation) {
             const auto row = static_cast<size_t>(operation);
             return !what || (rows.f[row] == what && (!on || rows.key[row] == on));
         };
         const auto found = std::find_if(open.begin(), open.end(), fits);
-        require(found != open.end() && std::none_of(found + 1, open.end(), fits));  // or their values tell which it is
+        // If several match, Python compares their values.
+        require(found != open.end() && std::none_of(found + 1, open.end(), fits));
         return found;
     }
 
     // Time and index of the last event.
     int64_t latest_ = INT64_MIN, last_ = INT64_MIN;
-    // The operations that each process has open. With more it is an error in pairing.py, which is to say so.
+    // The pending operations of each process. formats/mapping/layout.py reports an error above this limit.
     static constexpr size_t most_open = 1000;
     std::unordered_map<int64_t, std::vector<int64_t>> open_;
 };
@@ -147,7 +148,7 @@ private:
     void read_row(Text text_of_row, int64_t number) {
         static constexpr Text known[names] = {"client", "op", "call", "return", "key", "in", "out", "node"};
         Text values[names];
-        // Or one of the others may say how long it took.
+        // Without a return time, an unknown field may hold the duration.
         require(fields(text_of_row, known, values) || !values[ret].empty());
         Given row{};
         row.client = integer(values[client]), row.call = integer(values[call]), row.line = number;
@@ -159,7 +160,7 @@ private:
         given_.push_back(row);
     }
 
-    // When an operation ended; no_time if nobody knows. What says so beside null is in times.py.
+    // Returns the end time, or no_time for null and for placeholders (see `never_came` in times.py).
     static int64_t end_of(Text said, int64_t call) {
         const int64_t end = said.empty() || said == "null" ? no_time : integer(said);
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;

@@ -1,4 +1,4 @@
-// Texts by number: each is kept once.
+// String interning, and lookup of a JSON object's fields by name.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@ class Interned {
 public:
     Interned() : slots_(1 << 12) { add("null"); }
 
-    // The number of the text; that of `null`, and of none, is 0. The text has to outlive this.
+    // Returns the text's id, which is 0 for `null` and for an empty text. The text must outlive this object.
     int32_t number(Text text) {
         if (text.empty() || text == "null") return 0;
         if (int32_t* const known = place_of_integer(text)) return *known == empty ? *known = add(text) : *known;
@@ -54,8 +54,8 @@ private:
         return static_cast<int32_t>(texts_.size()) - 1;
     }
 
-    // Integers are most of the values, and often follow each other. So they have places in pages of consecutive integers,
-    // which stay in the cache. Null for other texts, and for integers whose page lost its slot to an earlier page.
+    // Most values are integers, often consecutive, so their ids are stored in cache-friendly pages. Returns the
+    // integer's entry, or null for other texts and for integers without a page.
     int32_t* place_of_integer(Text text) {
         if (text.size() > 18 || (text[0] == '0' && text.size() > 1)) return nullptr;
         uint64_t value = 0;
@@ -66,7 +66,7 @@ private:
         Page& page = pages_[value / page_size % page_slots];
         if (page.first == Page::none) {
             page.first = value / page_size;
-            // Scattered integers would take a page each.
+            // Limit the pages, because scattered integers would each allocate one.
             if (++opened_ <= 256 + texts_.size() / 256) page.numbers.assign(page_size, empty);
         }
         return page.first == value / page_size && !page.numbers.empty() ? &page.numbers[value % page_size] : nullptr;
@@ -81,11 +81,11 @@ private:
     static constexpr size_t page_size = 2048, page_slots = 4096;
     static constexpr int32_t empty = -1;
     static constexpr size_t limit = size_t{1} << 30;
-    // Only texts chosen to collide are that many in a row.
+    // The probe limit. Only deliberately colliding texts reach it.
     static constexpr int patience = 1000;
 
-    // Tells by itself what a text is that has eight bytes at most, so that these are not looked up where they stand: that
-    // is somewhere in a file. Of longer ones `bytes` is a hash, and `size` is 9.
+    // A text of up to eight bytes is stored inline, so comparing it needs no random access to the file. For a longer
+    // text, `bytes` is a hash and `size` is 9.
     struct Slot {
         uint64_t bytes = 0;
         int32_t size = 0, number = empty;
@@ -102,7 +102,7 @@ private:
         return {mixed(hash, bytes_of(at, left)), 9, number};
     }
 
-    // All of one to eight bytes: the first and the last of them, which may overlap.
+    // Packs one to eight bytes without loss, from the start and the end, which may overlap.
     static uint64_t bytes_of(const char* at, size_t size) {
         if (size >= 4) return load(at) | load(at + size - 4) << 32;
         const auto byte = [at](size_t place) { return uint64_t{static_cast<uint8_t>(at[place])}; };
@@ -115,8 +115,8 @@ private:
         return found;
     }
 
-    // A place in the table is the low bits. Numbers that follow one another differ in their last digits, which are in the
-    // high bytes: these are folded down before the product, and after it.
+    // The table index uses the low bits, but consecutive numbers differ in their last digits, which are in the high
+    // bytes. These are therefore folded down before and after the multiplication.
     static uint64_t mixed(uint64_t hash, uint64_t more) {
         hash = hash * 0x9e3779b97f4a7c15 ^ more;
         hash = (hash ^ hash >> 32) * 0xff51afd7ed558ccd;
@@ -141,7 +141,8 @@ private:
     std::vector<Text> texts_;
 };
 
-// Which of the names it is, `Names` for none. Most lines have them in their order: then it is the `next`, or one soon after.
+// Returns the name's index, or `Names` if it is absent. The search starts at `next`, because fields are usually in
+// order.
 template <size_t Names>
 size_t place_of(Text name, const Text (&names)[Names], size_t next) {
     for (size_t at = next; at < Names; ++at)
@@ -151,7 +152,7 @@ size_t place_of(Text name, const Text (&names)[Names], size_t next) {
     return Names;
 }
 
-// The values of those fields of a line that have one of the names; nothing where there is none. False if there are others.
+// Stores the named fields in `values`, leaving missing ones empty. Returns false if the line has other fields.
 template <size_t Names>
 bool named_fields(Text line, const Text (&names)[Names], Text (&values)[Names]) {
     bool all = true;
@@ -170,7 +171,7 @@ bool named_fields(Text line, const Text (&names)[Names], Text (&values)[Names]) 
     return all;
 }
 
-// Whether it is certainly text, without a quote in it.
+// Whether the text is printable ASCII without quotes or backslashes.
 inline bool is_plain_text(Text text) {
     for (char c : text)
         if (c < ' ' || c > '~' || c == '"' || c == '\\') return false;
@@ -183,8 +184,8 @@ struct Successor {
     size_t known = 0;
 };
 
-// The same; `other` is called for the name of each other field, with its quotes. What these hold is kept with the texts, so
-// that it is known to be JSON.
+// Like the overload above, but calls `other` with the quoted name of each unknown field. Its value is interned unless
+// it is a plain string, so that Python validates it as JSON.
 template <size_t Names, class Other>
 void named_fields(Text line, const Text (&names)[Names], Text (&values)[Names], Interned& texts,
                   Successor* successors, Other other) {

@@ -1,5 +1,5 @@
-// Jepsen's operations, in EDN or JSON. Plain is who numbers processes and has an `f` on each invocation. What values mean,
-// and what the nemesis does, is for others to say.
+// Reads Jepsen's operations from EDN or JSON. A file is plain if its processes are numbers and each invocation has an
+// `f`. Values and nemesis lines are interpreted later, in Python.
 #pragma once
 
 #include <algorithm>
@@ -16,18 +16,18 @@ public:
     Interned texts;
     Rows rows;
     Processes processes;
-    // Three numbers for each line of the nemesis: where it begins and ends, and its position among all.
+    // For each nemesis line: its start offset, its end offset and its position among all events.
     std::vector<int64_t> others;
-    // For each row, whether its output was said outright, in a field of its own.
+    // For each row, whether its output came from an explicit `output` field.
     std::vector<uint8_t> outright;
-    // The names of fields that are not among those here, each once.
+    // The distinct names of unrecognized fields.
     std::vector<Text> unknown;
-    // Whether times are those of the file, and whether there is a field for keys.
+    // Whether the file has timestamps, and whether it has a key field.
     bool has_times = false, has_keys = false;
-    // The texts that are not told in JSON: number, and where the first of its appearances begins and ends.
+    // For each text that could not be converted to JSON: its id, and the start and end of its first occurrence.
     std::vector<int64_t> untold;
 
-    // All texts in the order of their numbers, as one list in JSON, with null for the untold.
+    // Returns all texts in id order as one JSON list, with null for the entries in `untold`.
     std::string list(Text data) {
         std::string joined = "[null";
         for (size_t number = 1; number < texts.size(); ++number) {
@@ -73,7 +73,7 @@ private:
     static constexpr Text known[names] = {"process", "type", "f",    "value",  "time",    "index",
                                           "error",   "key",  "node", "output", "outcome", "what"};
 
-    // Whether JSON may have this between two operations: in a list one comma, else the end of a line.
+    // Whether this is a valid separator between JSON operations: one comma in a list, and otherwise a newline.
     bool are_apart(Text between, char closing) const {
         const auto commas = std::count(between.begin(), between.end(), ',');
         if (closing) return commas == (position_ > 0);
@@ -94,7 +94,7 @@ private:
             require(others_count < 16);
             require(std::find(others_here, others_here + others_count, name) == others_here + others_count);
             others_here[others_count++] = name;
-            // What it holds is kept with the texts, so that it is known to be well formed.
+            // Intern any nontrivial value, so that Python validates it.
             scratch_.clear();
             if (held.size() > 18 || !InJson::append(held, scratch_)) form(held);
         });
@@ -129,13 +129,13 @@ private:
         forms.skip();
     }
 
-    // The name that a keyword or a string is.
+    // Strips a keyword's colon or a string's quotes.
     static Text word(Text text) {
         if (text[0] == ':') return text.substr(1);
         return text[0] == '"' ? text.substr(1, text.size() - 2) : Text();
     }
 
-    // The number of the form; that of nil is that of none.
+    // Interns a form. nil has the same id as a missing value.
     int32_t form(Text text) {
         require(in_json || text != "null");
         return texts.number(!in_json && text == "nil" ? Text() : text);
@@ -180,8 +180,8 @@ private:
         open->second = -1;
     }
 
-    // When it happened. Without times, positions stand in for them. Plain is who gives times and indices to all or to none,
-    // and where nothing goes back but the times of threads that race for their place.
+    // Returns the event's time, or its position if the file has no times. In a plain file, all events or none have
+    // times, and likewise indices. Indices increase, and without them times go back only slightly, from racing threads.
     int64_t time_of(const Text (&values)[names]) {
         const bool timed = !values[time].empty(), indexed = !values[index].empty();
         if (rows.size() == 0) has_times = timed, has_indices_ = indexed;

@@ -1,5 +1,5 @@
-// The events of a file in our own format, without its header. Plain is who counts operations from 0 on, and has not all
-// too many processes.
+// Reads the events of our own format, after the header. A file is plain if its operations are numbered consecutively
+// from 0, and its process numbers are below 2^24.
 #pragma once
 
 #include "rows.hpp"
@@ -10,7 +10,7 @@ class Ours {
 public:
     Interned texts;
     Rows rows;
-    // Where lines begin and end that are neither invocations nor completions.
+    // The start and end offsets of the lines that are neither invocations nor completions.
     std::vector<int64_t> others;
 
     void read(Text data, size_t begin, const std::function<void()>& pause) {

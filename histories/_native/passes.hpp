@@ -1,4 +1,4 @@
-// Passes over whole columns, which take long in Python: see column_functions.py, which does the same without native code.
+// Bulk operations on columns. column_functions.py has the slower Python equivalents.
 #pragma once
 
 #include <algorithm>
@@ -54,7 +54,7 @@ private:
     std::vector<int32_t> slots_ = std::vector<int32_t>(256, -1);
 };
 
-// How often each number of the column stands beside each small one, in the order in which they first appear.
+// A distinct pair of values from two columns, and its count. `beside` lists them in order of first appearance.
 struct Beside {
     int32_t number;
     uint8_t small;
@@ -72,7 +72,7 @@ inline std::vector<Beside> beside(const int32_t* column, const uint8_t* small, s
     return found;
 }
 
-// Splits the kinds of rows further by one column. Returns the first row of each new kind.
+// Splits the row groups in `kinds` by one more column. Returns the first row of each new group.
 template <class Element>
 std::vector<int32_t> refine(std::vector<int32_t>& kinds, const Element* column) {
     std::vector<int32_t> first;
@@ -130,7 +130,7 @@ void scatter(const Element* cells, const int32_t* rows, size_t many, Element* co
     }
 }
 
-// All rows in the order of their numbers, which are below `groups`, and where the rows of each number end.
+// Counting sort: returns the rows ordered by their number, which is below `groups`, and each group's end offset.
 inline std::pair<std::vector<int32_t>, std::vector<int32_t>> grouped(const int32_t* column, size_t size, size_t groups) {
     std::vector<int32_t> rows(size), ends(groups);
     for (size_t row = 0; row < size; ++row) ++ends.at(static_cast<size_t>(column[row]));
@@ -156,7 +156,7 @@ inline bool times_rise(const int32_t* call, const int64_t* invoked, const int32_
     }
 }
 
-// The first row whose process had not returned from its last operation when it called; -1 if there is none.
+// Returns the first row that was invoked before the previous operation of its process returned, or -1.
 inline int64_t first_overlap(const int64_t* process, const int32_t* call, const int32_t* returned, size_t size) {
     std::unordered_map<int64_t, int32_t> last;
     for (size_t row = 0; row < size; ++row) {

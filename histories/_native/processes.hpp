@@ -1,4 +1,4 @@
-// Process numbers for the operations of foreign recorders: what formats/rows/numbering.py does.
+// Assigns process numbers to the operations of third-party files, like formats/rows/numbering.py.
 #pragma once
 
 #include <unordered_map>
@@ -13,16 +13,16 @@ public:
     struct Split {
         int64_t count = 0, line = 0, name = 0;
     };
-    // The operations that went onto fresh processes: after one of unknown outcome, and while another one was open.
+    // The operations that were moved to new processes: after an unknown outcome, or while another was pending.
     Split after_unknown, while_open;
 
-    // A process of the recorder, whether it invokes anything or not.
+    // Registers a recorded process, even if it has no operations.
     void see(int64_t name) {
         require(name > first_fresh / 2 && name < -(first_fresh / 2));
         if (name > last_) last_ = name;
     }
 
-    // The number for an operation of the process, which is invoked on that line; see `number_of`.
+    // Returns a provisional process number for an operation invoked on `line`. See `number_of`.
     int64_t take(int64_t name, int64_t line) {
         Thread& thread = thread_of(name);
         if (!thread.known) thread = {true, 0, {name}};
@@ -46,7 +46,7 @@ public:
 
     void retire(int64_t name) { --thread_of(name).open; }
 
-    // What was taken for a number, once all processes have been seen.
+    // Converts a provisional number to the final one. All processes must have been registered.
     int64_t number_of(int64_t taken) const { return taken < first_fresh / 2 ? last_ + 1 + (taken - first_fresh) : taken; }
 
     // Two numbers for each fresh process: its own, and that of the recorder's process which it continues.

@@ -1,4 +1,4 @@
-// The operations of a history in columns, one row for each in the order of the invocations, and how events fill them.
+// Builds a history's columns from events, with one row per operation in invocation order.
 #pragma once
 
 #include <vector>
@@ -16,7 +16,7 @@ inline Outcome outcome_of(Text type) {
     return info;
 }
 
-// An operation that has not been completed has this return, and this time of completion.
+// The return position and completion time of an operation that has not completed.
 constexpr int32_t never = INT32_MAX;
 constexpr int64_t no_time = INT64_MIN;
 
@@ -51,7 +51,7 @@ public:
         outcome.push_back(info);
     }
 
-    // Raises NotPlain if the operation is completed already, or before it was invoked.
+    // Throws NotPlain if the operation is already complete, or if it completes before its invocation.
     void complete(int64_t operation, int64_t time, Outcome ended, int32_t answer, int32_t why) {
         require(operation >= 0 && operation < size());
         const auto row = static_cast<size_t>(operation);

@@ -1,4 +1,4 @@
-// One line of JSON Lines, cut into the fields of its object. Values are not looked into: they are kept as text.
+// Splits one JSON line into its fields. Values stay as unparsed text.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,15 @@ namespace splitbrain {
 
 using Text = std::string_view;
 
-// Thrown at whatever is not plain. Who reads plain lines only leaves the rest, and what is wrong with it, to others.
+// Thrown for any input that the fast path does not support. Python then reads the file, and reports any errors.
 struct NotPlain {};
 
 inline void require(bool plain) {
     if (!plain) throw NotPlain{};
 }
 
-// Calls `body(line, begin, number)` for each line from `begin` on that is not blank, where it begins, and which (from 1)
-// it is if the first is `number`. `pause` is called now and then.
+// Calls `body(line, offset, line_number)` for each non-blank line, starting at the offset `begin` with line `number`.
+// Calls `pause` periodically.
 template <class Body>
 void each_line(Text data, size_t begin, int64_t number, const std::function<void()>& pause, Body body) {
     for (; begin < data.size(); ++number) {
@@ -31,7 +31,7 @@ void each_line(Text data, size_t begin, int64_t number, const std::function<void
     }
 }
 
-// The first byte is the lowest.
+// Loads eight bytes in little-endian order.
 inline uint64_t eight_bytes(const char* at) {
     uint64_t bytes;
     std::memcpy(&bytes, at, sizeof bytes);
@@ -51,7 +51,7 @@ inline bool are_digits(uint64_t bytes) {
     return begin_with_3(bytes) && begin_with_3(bytes + 6 * each_byte);
 }
 
-// The number that eight digits stand for. Neighbours are joined to pairs, these to fours, and these to one.
+// Parses eight digits at once, by combining them into pairs, then groups of four, then one number.
 inline uint64_t of_digits(uint64_t bytes) {
     bytes -= '0' * each_byte;
     bytes = (bytes * 10 + (bytes >> 8)) & 0x00ff00ff00ff00ff;
@@ -59,7 +59,7 @@ inline uint64_t of_digits(uint64_t bytes) {
     return (bytes * 10000 + (bytes >> 32)) & 0xffffffff;
 }
 
-// Goes through the fields of one object.
+// Iterates over the fields of one object.
 class Fields {
 public:
     explicit Fields(Text line) : at_(line.data()), end_(line.data() + line.size()) {
@@ -128,7 +128,7 @@ private:
 
     Text since(const char* begin) const { return {begin, static_cast<size_t>(at_ - begin)}; }
 
-    // What is in a string without escapes.
+    // Consumes a string without escapes, and returns its content.
     Text plain_string() {
         take('"');
         const char* begin = at_;
@@ -166,7 +166,7 @@ private:
         return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '-' || c == '+' || c == '.' || c == 'E';
     }
 
-    // A list, with whatever is in it but objects: those are no values.
+    // Consumes a list. It must not contain objects, which are not history values.
     Text list() {
         const char* begin = at_;
         int depth = 0;

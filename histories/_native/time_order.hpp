@@ -42,7 +42,7 @@ public:
     }
 
 private:
-    // Most files are in the order of calls or of returns. Then each moment is near its place, and insertion is quickest.
+    // Most files are ordered by call or by return, so the events are nearly sorted, and insertion sort is fastest.
     static void sort(std::vector<Moment>& moments) {
         size_t moves = 0;
         for (size_t next = 1; next < moments.size(); ++next) {
@@ -54,7 +54,7 @@ private:
         }
     }
 
-    // Puts what happened at one time into an order that this allows: what time_order.py does.
+    // Orders events with equal times, as time_order.py does.
     void untie(typename std::vector<Moment>::iterator begin, typename std::vector<Moment>::iterator end) {
         if (end - begin == 2 && given_[begin[0].row].client != given_[begin[1].row].client) return;
         std::unordered_map<int64_t, std::vector<Moment>> by_client;
@@ -79,7 +79,7 @@ private:
         std::copy(returns.begin(), returns.end(), begin);
     }
 
-    // Sorts what one client does at one time: returns of earlier calls, then what is called and returns, then calls.
+    // The sort key for one client's tied events: returns of earlier calls, then instantaneous operations, then calls.
     std::tuple<int, int32_t, bool> step(const Moment& moment) const {
         const auto& row = given_[static_cast<size_t>(moment.row)];
         if (row.call == row.ret) return {1, moment.row, moment.is_return};

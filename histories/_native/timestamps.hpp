@@ -1,4 +1,4 @@
-// The usual spellings of timestamps, converted exactly as formats/parsers/times.py does. Others are not plain.
+// Parses common timestamp formats exactly as formats/parsers/times.py does. Other formats throw `NotPlain`.
 #pragma once
 
 #include <cmath>
@@ -47,7 +47,7 @@ inline int64_t power_of_ten(size_t exponent) {
     return power;
 }
 
-// Removes a number of exactly so many digits from the text.
+// Consumes a number with exactly `digits` digits, which must be in the range [least, most].
 inline int64_t take_number(Text& text, size_t digits, int64_t least, int64_t most) {
     Text part = text.substr(0, digits);
     const int64_t value = value_of_digits(take_digits(part));
@@ -119,7 +119,7 @@ inline double parse_decimal(Text text) {
     return value;
 }
 
-// A number of units of so many nanoseconds.
+// Parses a numeric timestamp. `unit` is the number of nanoseconds per unit.
 inline Timestamp parse_number(Text text, int64_t unit) {
     if (text == "-1" || text == "9223372036854775807") return {TimeType::never, no_time};
     Text rest = text;
