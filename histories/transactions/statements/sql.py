@@ -62,7 +62,7 @@ def kind_of(text: str) -> str | None:
         return query.lastgroup
     shape, _ = split(text)
     kind = _kind_of_shape(shape)
-    if kind == SETTING and (setting := re.match(_AUTOCOMMIT, text)):
+    if kind == SETTING and (setting := re.match(_AUTOCOMMIT, without_comments(text))):
         return AUTOCOMMIT_ON if setting[1] else AUTOCOMMIT_OFF
     return SETTING if not shape.strip() and text.strip() else kind  # only a comment
 
