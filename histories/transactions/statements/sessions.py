@@ -183,7 +183,9 @@ class _Sessions:
         return ERRORS_ABORT.ask(self.draft)
 
     def _outcome(self, group: Sequence[Statement]) -> Outcome:
-        last, needs_end = group[-1], self.has_begins or self.has_commits
+        last = group[-1]
+        awaits_commit = last.session in self.loose and self.autocommit.get(last.session) is False
+        needs_end = self.has_begins or self.has_commits or awaits_commit
         if last.kind == ROLLBACK or (last.outcome == "fail" and (last.kind == COMMIT or not needs_end)):
             return "fail"
         if last.kind != COMMIT and any(each.kind == COMMIT for each in group):

@@ -224,6 +224,12 @@ def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql:
             "2 select v from t where id = 1 => 11",
             "valid",
         ),
+        ("1 set autocommit = 0 | 1 delete from t where id = 1 => 1 | 2 select v from t where id = 1 => 10", "valid"),
+        (
+            "1 set autocommit = 0 | 1 delete from t where id = 1 => 1 | 1 set autocommit = 1 | "
+            "2 select v from t where id = 1 => 10",
+            "invalid",
+        ),
         ("1 truncate t | 1 select * from t => []", "refused"),
         ("1 begin | 1 savepoint a", "refused"),
         ("1 insert into t values (1, 11) on conflict do nothing => 0", "refused"),
