@@ -38,7 +38,8 @@ def _reads_of_writes(succeeded: Sequence[Operation], writes: Sequence[Operation]
     first: defaultdict[object, dict[object, int]] = defaultdict(dict)
     """For each key, when each value was first written. None stands for the writes that show in every read."""
     for write in sorted(writes, key=_answered):
-        for value in _atoms(write.input) if write.f in OVERWRITES else (None,):
+        values = _atoms(write.input) if write.f in OVERWRITES else (None,)
+        for value in values:
             first[write.key].setdefault(value, _answered(write))
     blind = {write.index for write in writes if _returns_nothing(write)}
     for read in succeeded:

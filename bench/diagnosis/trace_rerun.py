@@ -104,7 +104,9 @@ class TraceRerun:
     def _observe(self) -> RecordedSteps | None:
         prepared = self._prepared
         most = WATCHED_OF_SERVICES if self._is_service else WATCHED
-        for watched in (most, LEAST_WATCHED) if self._events <= MOST_EVENTS else ():
+        if self._events > MOST_EVENTS:
+            return None
+        for watched in (most, LEAST_WATCHED):
             stops = prepared.test.stop_on_violation
             watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
             try:

@@ -121,7 +121,9 @@ def _scenes_until(result: RunResult, time: int) -> int:
 
 def _tails(result: RunResult) -> Iterator[Scenes]:
     played = result.plan.walk[: max(1, scenes_played(result))]
-    for length in (*search_tuning.BLAMED_TAILS, len(played)) if played else ():
+    if not played:
+        return
+    for length in (*search_tuning.BLAMED_TAILS, len(played)):
         if len(tail := _startable(played[-length:])) < len(result.plan.walk):
             yield tail
 
@@ -149,7 +151,9 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
     for most in search_tuning.BLAMED_WRITES:
         if (lighter := tuple(_with_writes(each, most) for each in scenes)) != scenes:
             yield lighter, seed
-    for place in range(len(scenes)) if len(scenes) > 1 else ():
+    if len(scenes) <= 1:
+        return
+    for place in range(len(scenes)):
         if len(fewer := _startable(scenes[:place] + scenes[place + 1 :])) < len(scenes):
             yield fewer, seed
 

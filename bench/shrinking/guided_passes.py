@@ -156,7 +156,9 @@ def faults_near_failure(clues: FailureHints) -> Candidates:
 
 def requests_near_evidence(clues: FailureHints) -> Candidates:
     """The requests of the evidence stay. More and more of the others join them, until the test fails."""
-    for proposal in _with_suspects(clues) if len(clues.run.test.requests) > LITTLE else ():
+    if len(clues.run.test.requests) <= LITTLE:
+        return
+    for proposal in _with_suspects(clues):
         if (yield proposal):
             return
 

@@ -209,7 +209,9 @@ def _first_attempts(clues: FailureHints) -> Iterator[tuple[Sequence[Test], int]]
 
 def _cuts(*some: Cut) -> Pass:
     def take(trials: ShrinkAttempts) -> None:
-        for cut in some if _has_requests(trials) else ():
+        if not _has_requests(trials):
+            return
+        for cut in some:
             trials.take(partial(cut, clues_of(trials.smallest)))
 
     return take

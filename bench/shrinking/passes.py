@@ -153,7 +153,9 @@ def fewer_old_messages(test: Test) -> Candidates:
             continue
         servers = deploy(resolve(test)[0], test).servers
         for field, choices in (("type", messages_of(servers)), ("on", tuple(servers))):
-            for choice in choices if getattr(test.schedule[place], field) in ("", "all") else ():
+            if getattr(test.schedule[place], field) not in ("", "all"):
+                continue
+            for choice in choices:
                 proposal = _with_fault(test, place, replace(test.schedule[place], **{field: choice}))
                 if (yield proposal):
                     test = proposal

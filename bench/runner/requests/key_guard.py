@@ -58,8 +58,10 @@ class KeyGuard:
 
     def next_read(self, context: Context) -> Request | Wait:
         """Each server gets one read at a time."""
+        if not self._to_read:
+            return Wait(None)
         waits = []
-        for thread in context.free if self._to_read else ():
+        for thread in context.free:
             server = self._owed.contacts[thread]
             keys = [key for key in self._owed.owed_by(server) if key in self._to_read]
             if not keys or server in self._asked.values() or self._is_away(server):
