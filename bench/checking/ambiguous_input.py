@@ -1,4 +1,7 @@
-"""Judges every reading that a file allows, and finds the question on which the verdict depends."""
+"""Checks each interpretation of an ambiguous history file, and finds the ambiguity that decides the verdict.
+
+A *question* is one ambiguity, such as the meaning of a response. A *reading* makes one choice for each question.
+"""
 
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
@@ -15,19 +18,19 @@ from splitbrain.histories.history import History
 from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
 MOST: Final = 100
-"""How many readings of one file are judged."""
+"""The search gives up once it has checked more than this many readings of one file."""
 
 
 class Alternative(Struct, frozen=True):
-    """One answer to a question: the grade that follows from it, and the options that give this grade."""
+    """One choice for a question, with its verdict and the command-line options that select it."""
 
     label: str
     grade: str
     options: str
     advice: str = ""
-    """The advice to show if no option gives this answer."""
+    """The advice to show if no option selects this choice."""
     next_question: str = ""
-    """The subject on which the verdict still depends after this answer. The grade is then `unknown`."""
+    """The subject of another question that still decides the verdict. If it is set, `grade` is `unknown`."""
 
 
 class Comparison(Struct, frozen=True):
@@ -38,7 +41,7 @@ class Comparison(Struct, frozen=True):
 
 
 class ReadingGrade(Struct, frozen=True):
-    """The result of judging one reading."""
+    """The result of checking one reading."""
 
     grade: str
     has_model: bool
@@ -56,11 +59,11 @@ class _GradedReading(Struct, frozen=True):
     has_only_writes: bool = False
 
     def contradicts(self, grade: str) -> bool:
-        """A reading in which nothing succeeded does not count, because a recorder has some word for success."""
+        """Ignore a reading in which nothing succeeded, because some word in the file must mean success."""
         return grade == "invalid" if self.has_only_writes else self.grade not in ("", "vacuous", grade)
 
     def answering(self, count: int) -> Options:
-        """The options, with the choice that was taken for the first questions."""
+        """Return the options, extended with the default choices for the first `count` questions."""
         taken = (next(iter(each.choices.values())) for each in self.questions[:count])
         return {key: value for each in (self.options, *taken) for key, value in each.items() if key not in self.unused}
 
@@ -73,9 +76,9 @@ class _Fork(Struct, frozen=True):
 
 
 def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
-    """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit.
+    """Check readings breadth-first from the default one, until two disagree. They share the time limit.
 
-    Raises OutOfTimeError if it ends before a reading is decided, because that is no disagreement.
+    Raises OutOfTimeError if time runs out before a reading has a verdict, because that is not a disagreement.
     """
     readings = _Readings(history, judge, budget)
     first = readings.judged({})
@@ -93,7 +96,7 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
 
 
 class _Readings:
-    """The readings of one file. Each is judged at most once."""
+    """Checks the readings of one file, and caches their verdicts."""
 
     def __init__(self, history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> None:
         self._history = history
@@ -109,29 +112,29 @@ class _Readings:
         return self._judged[key]
 
     def fork_of(self, first: _GradedReading) -> _Fork | None:
-        """Return the open question of this reading that leads to another verdict, or None if all answers agree."""
-        waiting = deque[tuple[_GradedReading, Ambiguity | None]]([(first, None)])
+        """Return the open question of this reading that leads to a different verdict, or None if all choices agree."""
+        queue = deque[tuple[_GradedReading, Ambiguity | None]]([(first, None)])
         count = 1
-        while waiting:
-            parent, origin = waiting.popleft()
-            for place, question in enumerate(parent.questions):
+        while queue:
+            parent, origin = queue.popleft()
+            for index, question in enumerate(parent.questions):
                 if {"valid": question.only_excuses, "invalid": question.only_adds}.get(parent.grade):
                     continue
-                others = self._other_answers(parent, place)
+                others = self._other_answers(parent, index)
                 count += len(others)
-                asked = origin or question
+                root_question = origin or question
                 is_settled = question.doubt is None or (question.doubt.only_adds and parent.grade == "invalid")
                 if not is_settled and parent is first and first.grade:
-                    return _Fork(asked)
+                    return _Fork(root_question)
                 if any(each.contradicts(first.grade) for each in others):
-                    return _Fork(asked)
+                    return _Fork(root_question)
                 if count > MOST or self._is_late():
-                    return _Fork(asked, is_cut_short=True)
-                waiting += [(each, asked) for each in others]
+                    return _Fork(root_question, is_cut_short=True)
+                queue += [(each, root_question) for each in others]
         return None
 
     def alternative(self, label: str, options: Options) -> Alternative:
-        """Return the result of giving only this answer. The user must still be asked any other open question."""
+        """Return the result of making only this choice, with any question that still decides the verdict."""
         try:
             reading = self.judged(options)
             fork = self.fork_of(reading)
@@ -142,12 +145,12 @@ class _Readings:
             return Alternative(label, "unknown", command, next_question=fork.question.subject)
         return Alternative(label, reading.grade or "unknown", command)
 
-    def _other_answers(self, parent: _GradedReading, place: int) -> list[_GradedReading]:
-        _, *choices = parent.questions[place].choices.values()
+    def _other_answers(self, parent: _GradedReading, index: int) -> list[_GradedReading]:
+        _, *choices = parent.questions[index].choices.values()
         readings = []
         for choice in choices:
-            reading = self.judged({**parent.answering(place), **choice})
-            if place and not reading.grade:  # An earlier answer may not fit this one.
+            reading = self.judged({**parent.answering(index), **choice})
+            if index and not reading.grade:  # A choice for an earlier question may conflict with this one.
                 reading = self.judged({**parent.options, **choice})
             readings.append(reading)
         return readings

@@ -25,13 +25,13 @@ from .ambiguous_input import Alternative
 from .checker_choice import CheckerChoice
 
 _LISTED: Final = 10
-"""The first values of so many keys are spelled out in an option."""
+"""The maximum number of keys whose initial values are listed in a suggested option."""
 
 
 class Assumption(Struct, frozen=True):
-    """The choice that was `taken` and the `other` one, each as a label and options.
+    """The choice that was `taken` and the `other` one, each as a label and command-line options.
 
-    The other choice is judged with `initial`, `store` and `model`.
+    The other choice is checked with `initial`, `store` and `model`.
     """
 
     subject: str
@@ -40,15 +40,17 @@ class Assumption(Struct, frozen=True):
     store: Store
     initial: str | None = None
     asks_if: tuple[str, ...] = ("valid",)
-    """The grades by the other choice at which the user is asked. An unusual choice has none, and only gets a note."""
+    """The user is asked if the other choice gives one of these verdicts. An unusual choice has none, and gets only a
+    note.
+    """
     model: Model | None = None
 
     def alternatives(self, grade: str) -> tuple[Alternative, ...]:
-        """Both answers to the question, given the grade by the other choice."""
+        """Return both choices with their verdicts. `grade` is the verdict of the other choice."""
         return Alternative(self.taken[0], "invalid", self.taken[1]), Alternative(self.other[0], grade, self.other[1])
 
     def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
-        """The result of the other choice, if it is worth telling."""
+        """Describe the other choice's verdict, unless that choice is unusual and does not make the history valid."""
         return (
             (f"with {self.other[1]} it is {verdict_name(grade)}: {sentence}",)
             if self.asks_if or grade == "valid"
@@ -57,7 +59,7 @@ class Assumption(Struct, frozen=True):
 
 
 def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
-    """The assumption behind an invalid verdict that the history gives reason to doubt, if there is one."""
+    """Return a doubtful assumption behind an invalid verdict, or None."""
     if by.guessed and store.final and by.model is not None and by.model.name == "counter":
         return Assumption(
             "which reads must return the total",
@@ -69,20 +71,23 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
     is_unwritten = any(each["anomaly"] == "value nobody wrote" for each in findings)
     if not is_unwritten or verdict.checker not in transactions.EVERY or by.history.initial is not None:
         return None
-    found = {canonical(pair): pair for pair in _unwritten(by.history)}.values()
-    values, of_keys = {canonical(value): value for _, value in found}, {str(key): value for key, value in found}
-    if not found or (len(values) > 1 and len(of_keys) < len(found)):
+    unwritten = {canonical(pair): pair for pair in _unwritten(by.history)}.values()
+    values, values_by_key = (
+        {canonical(value): value for _, value in unwritten},
+        {str(key): value for key, value in unwritten},
+    )
+    if not unwritten or (len(values) > 1 and len(values_by_key) < len(unwritten)):
         return None
-    first: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(of_keys.items()))
-    shown = as_json(first) if len(values) == 1 or len(of_keys) <= _LISTED else '{"KEY": VALUE, …}'
-    other = format_model_value(first), f"--initial {quote(shown)}"
+    first: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(values_by_key.items()))
+    initial_json = as_json(first) if len(values) == 1 or len(values_by_key) <= _LISTED else '{"KEY": VALUE, …}'
+    other = format_model_value(first), f"--initial {quote(initial_json)}"
     subject = "the initial value of the keys"
     asks_if = ("valid", "unknown") if is_default(first) else ()
     return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(first), asks_if)
 
 
 def doubted_deletes(by: CheckerChoice, history: History, store: Store) -> Assumption | None:
-    """Keys that hold 0 at first may be missing keys that read as 0. Then they read as 0 after a delete too."""
+    """Question the value of deleted keys. If missing keys read as 0 initially, they may do so after a delete too."""
     kind, _, first = by.model.name.partition(":") if by.guessed and by.model else ("", "", "")
     if kind not in OF_VALUES or first not in ("0", '""', "false") or "delete" not in functions(history):
         return None
@@ -92,9 +97,9 @@ def doubted_deletes(by: CheckerChoice, history: History, store: Store) -> Assump
 
 
 def _unwritten(history: History) -> Iterator[tuple[Value, Value]]:
-    """The keys and values that transactions read from a register to which nobody wrote them."""
-    given = transactions.transactions_of(history)
-    steps = [(f, key, recorded(value)) for t in range(len(given)) for f, key, value, *_ in given.steps_of(t)]
+    """Yield each (key, value) that a transaction read from a register, but that no transaction wrote."""
+    table = transactions.transactions_of(history)
+    steps = [(f, key, recorded(value)) for t in range(len(table)) for f, key, value, *_ in table.steps_of(t)]
     written = {canonical((key, value)) for f, key, value in steps if f not in READS}
     for _, key, value in steps:
         if value is not None and not isinstance(value, tuple) and canonical((key, value)) not in written:

@@ -94,13 +94,13 @@ def _no_failover(run: RunMetrics) -> str:
 
 
 def _unanswered(run: RunMetrics) -> str:
-    """The caveat of a run with final requests that no client got an answer to."""
+    """Return the caveat for final requests that never succeeded, or ""."""
     final = run.final_operations
-    asked = {(each.f, each.key, each.input) for each in final}
-    unanswered = asked - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
-    if not unanswered:
+    requests = {(each.f, each.key, each.input) for each in final}
+    unsuccessful = requests - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
+    if not unsuccessful:
         return ""
-    share = f"{len(unanswered):,} of {pluralize(len(asked), 'final request')}"
+    share = f"{len(unsuccessful):,} of {pluralize(len(requests), 'final request')}"
     return f"{share} did not succeed, so a lost write may have gone unnoticed"
 
 

@@ -1,4 +1,4 @@
-"""`splitbrain.check`, the public function that judges a history."""
+"""`splitbrain.check`, the public function that checks a history."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -53,11 +53,11 @@ def check(
         level = level_named(level)
     if model is not None:
         chosen = model_named(model) if isinstance(model, str) else model_of(model)
-    asked = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
-    for checked in check_history(_given(history, asked), asked, budget_of(budget)):
+    options = CheckOptions(chosen, level=level, initial=None if initial is None else _as_json(initial))
+    for checked in check_history(_given(history, options), options, budget_of(budget)):
         if checked.stage.interrupted:
             raise KeyboardInterrupt
-        if checked.stage.next != EVIDENCE:  # what the history still is can be asked for
+        if checked.stage.next != EVIDENCE:  # Weaker guarantees are computed only on request.
             break
     return _verdict(checked)
 
@@ -71,14 +71,14 @@ def _as_json(initial: object) -> str:
         raise argument_error("initial takes a value, or a dictionary with one per key", initial) from None
 
 
-def _given(history: object, asked: CheckOptions) -> str | History:
+def _given(history: object, check_options: CheckOptions) -> str | History:
     if isinstance(history, str | os.PathLike):
         return os.fsdecode(history)
     if isinstance(history, list | tuple):
-        from splitbrain.histories.dictionaries import are_records, from_records_with  # which few need
+        from splitbrain.histories.dictionaries import are_records, from_records_with  # Rarely needed.
 
         if are_records(history):
-            return from_records_with(history, asked.options)
+            return from_records_with(history, check_options.options)
     if not isinstance(history, History):
         raise argument_error("check() takes a splitbrain.History or the path of a file", history, as_history(history))
     return history
@@ -86,7 +86,7 @@ def _given(history: object, asked: CheckOptions) -> str | History:
 
 @dataclass(frozen=True, repr=False)
 class _Graded(Verdict):
-    """A verdict whose grade says more than its validity: `vacuous` is unknown, and `crashed` is invalid."""
+    """A verdict whose `grade` is more specific than its validity: `vacuous` is unknown, and `crashed` is invalid."""
 
     whole_grade: str = ""
 
@@ -96,7 +96,7 @@ class _Graded(Verdict):
 
 
 def _verdict(checked: CheckResult) -> Verdict:
-    """The verdicts of all checkers as one verdict, with the grade of the check."""
+    """Merge the verdicts of all checkers into one that has the overall grade."""
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     reason = renamed(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous" and not all(checked.verdicts):

@@ -1,4 +1,7 @@
-"""Judges a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module."""
+"""Checks a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module.
+
+A *reading* is one interpretation of a file's fields and responses (see ambiguous_input.py).
+"""
 
 import os
 from collections.abc import Iterator
@@ -64,9 +67,9 @@ _OUT_OF_TIME: Final = (
 
 
 def check_history(given: str | History, asked: CheckOptions, budget: Budget, name: str = "") -> Iterator[CheckResult]:
-    """Judge a history, or the one at a path. The first result comes with the verdict, and each later one knows more.
+    """Check a history, or the one at a path. The first result has the verdict, and later results add detail.
 
-    The history is called by `name`, or else by its path. Raises HistoryError for a file that cannot be read or an
+    Results are labelled with `name`, which defaults to the path. Raises HistoryError for an unreadable file or an
     operation that the model does not know, and ContractError for a model whose steps are malformed.
     """
     if not isinstance(given, str):
@@ -81,7 +84,8 @@ def check_history(given: str | History, asked: CheckOptions, budget: Budget, nam
         why = "timed out while reading the file: increase --time"
         yield undecided(History(), asked, budget, name or given, why)
         return
-    budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget  # else the time went into loading modules
+    # A short history gets the full budget, because its loading time was spent on imports.
+    budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget
     if history.reading is not None and not asked.is_shared:
         require_effect(history.reading.unused, asked.options)
     if history.reading and not (history.reading.questions or history.reading.answers or asked.own_model):
@@ -99,7 +103,7 @@ def undecided(history: History, asked: CheckOptions, budget: Budget, name: str, 
 
 
 def _loaded(file: str, asked: CheckOptions) -> History:
-    """The history in a file. It may lack times if the level needs only the order of each client's operations."""
+    """Load a history. It may lack timestamps if the level needs only the order of each client's operations."""
     try:
         return load_with(file, asked.format, asked.options)
     except NoTimesError:
@@ -117,7 +121,7 @@ class _Check(Struct, frozen=True):
     run: "Path | None" = None
 
     def results(self, given: History) -> Iterator[CheckResult]:
-        """Settle the doubts about the file, decide, settle the doubts about an invalid verdict, and look for more."""
+        """Yield the result of each stage, or one question if an ambiguity or an assumption decides the verdict."""
         history = _reread_for(self.asked, given)
 
         try:
@@ -143,7 +147,7 @@ class _Check(Struct, frozen=True):
             yield replace(result, choice=choice, agreement=readings.sentence if readings else "")
 
     def _compare_readings(self, history: History) -> "Comparison | None":
-        """Decide each reading that the file allows; None if there is only one."""
+        """Check each reading that the file allows. Return None if there is only one."""
         if history.reading is None or not history.reading.questions:
             return None
         from .ambiguous_input import ReadingGrade, compare
@@ -158,7 +162,7 @@ class _Check(Struct, frozen=True):
         return compare(history, decide, self.budget)
 
     def _is_misread(self, read: History, first: History) -> bool:
-        """Whether a reading with other fields than the first gives operations that the user's model never accepts."""
+        """Return whether `read` maps fields differently from `first`, and its operations do not fit the user's model."""
         model = self.asked.own_model
         if model is None or not read.reading or not first.reading or read.reading.fields == first.reading.fields:
             return False
@@ -167,22 +171,22 @@ class _Check(Struct, frozen=True):
         return not fits(model, self._named(read, has_workload=False))
 
     def _doubt_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
-        """A question if the history is invalid only by a doubtful assumption; otherwise notes on that assumption.
+        """Return a question if the history is invalid only under a doubtful assumption, and otherwise notes about it.
 
-        For example, transactions read 0 from keys that nobody wrote: do keys begin empty, or with 0?
+        For example, if transactions read 0 from keys that were never written, the initial value may be 0.
         """
         verdict = decided.verdicts[0]
         if verdict.validity is not Validity.INVALID or self.run is not None:
             return None, ()
         from .assumptions import doubted, doubted_deletes
 
-        asked = self.asked
-        doubt = doubted_deletes(decided.choice, decided.history, asked.store)
-        doubt = doubt or (doubted(decided.choice, verdict, asked.store) if asked.initial is None else None)
+        options = self.asked
+        doubt = doubted_deletes(decided.choice, decided.history, options.store)
+        doubt = doubt or (doubted(decided.choice, verdict, options.store) if options.initial is None else None)
         if doubt is None:
             return None, ()
-        chosen = doubt.model or asked.chosen
-        otherwise = replace(self, asked=replace(asked, initial=doubt.initial, store=doubt.store, chosen=chosen))
+        chosen = doubt.model or options.chosen
+        otherwise = replace(self, asked=replace(options, initial=doubt.initial, store=doubt.store, chosen=chosen))
         try:
             other = next(otherwise._stages(history))
         except HistoryError:  # The operations do not allow the other choice.
@@ -192,32 +196,32 @@ class _Check(Struct, frozen=True):
         question = self.undecided(decided.history, decided.reading, f"It depends on {doubt.subject}:")
         return replace(question, alternatives=doubt.alternatives(other.grade)), ()
 
-    def _stages(self, given: History) -> Iterator[CheckResult]:
-        """Judge one reading: name its operations, choose the checkers, and let them judge."""
-        asked, record = self.asked, self._record()
-        is_left_open = self.run is None and asked.chosen is None and asked.level is None
-        of_maelstrom = maelstrom_workload(given, asked.store, asked.workload) if is_left_open else None
-        has_workload = self.run is not None or asked.workload is not None or of_maelstrom is not None
-        history, reading = self._named(given, has_workload), given.reading
+    def _stages(self, original: History) -> Iterator[CheckResult]:
+        """Check one reading: normalize its operation names, choose the checkers, and run them."""
+        options, record = self.asked, self._record()
+        is_left_open = self.run is None and options.chosen is None and options.level is None
+        of_maelstrom = maelstrom_workload(original, options.store, options.workload) if is_left_open else None
+        has_workload = self.run is not None or options.workload is not None or of_maelstrom is not None
+        history, reading = self._named(original, has_workload), original.reading
         if has_workload and reading is not None:
-            reading = replace(reading, names=asked.names)
+            reading = replace(reading, names=options.names)
         notes: tuple[str, ...] = ()
-        if asked.own_model is not None:
+        if options.own_model is not None:
             from splitbrain.checkers.models.user_models import fitted
 
-            _, history, notes = astuple(fitted(asked.own_model, history))
+            _, history, notes = astuple(fitted(options.own_model, history))
         try:
-            choice = self._choose(history, given.reading, of_maelstrom)
+            choice = self._choose(history, original.reading, of_maelstrom)
         except NoModelError as why:
             yield self._as_recorded(replace(self.undecided(history, reading, str(why)), record=record))
             return
-        if asked.initial is not None and history.initial is not None:
-            choice = with_first_values(choice, history, asked.engine)
-        if reading is not None and choice.model is not None and asked.own_model is None:
-            choice = with_counts(choice, history, reading.with_meaning(COUNT), asked.level, asked.engine)
+        if options.initial is not None and history.initial is not None:
+            choice = with_first_values(choice, history, options.engine)
+        if reading is not None and choice.model is not None and options.own_model is None:
+            choice = with_counts(choice, history, reading.with_meaning(COUNT), options.level, options.engine)
             reading = with_ignored_answers(reading, history, choice)
-        if asked.level is not None and choice.model is not None:
-            choice = at_level(choice, asked.level)
+        if options.level is not None and choice.model is not None:
+            choice = at_level(choice, options.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
         is_unfinished = self.run is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
@@ -225,7 +229,9 @@ class _Check(Struct, frozen=True):
             yield self._as_recorded(result)
 
     def _as_recorded(self, result: CheckResult) -> CheckResult:
-        """A guessed model does not overrule the run's own checkers: a user's `write` may add to a sum."""
+        """Keep an inferred model from overruling the run's own checkers. A user's `write` may add to a sum, for
+        example.
+        """
         if self.run is None or not result.choice.guessed or all(result.verdicts):
             return result
         record = result.record
@@ -238,7 +244,6 @@ class _Check(Struct, frozen=True):
         return replace(result, stage=Verdicts((own,)))
 
     def _record(self) -> "RunRecord | None":
-        """The record of the history's run."""
         if self.run is None:
             return None
         from ..storage.run_directory import read_record
@@ -246,40 +251,40 @@ class _Check(Struct, frozen=True):
         return read_record(self.run)
 
     def _named(self, history: History, has_workload: bool) -> History:
-        """The history with its first values, and with the checkers' names for operations. A workload has its own."""
-        asked = self.asked
-        if asked.initial is not None:
-            history = initial.with_initial(history, initial.parse(asked.initial))
+        """Apply initial values, renamings and exclusions. Without a workload, also normalize the operation names."""
+        options = self.asked
+        if options.initial is not None:
+            history = initial.with_initial(history, initial.parse(options.initial))
         if has_workload:
-            history = renamed(history, asked.names)
+            history = renamed(history, options.names)
         else:
-            known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
-            history = with_usual_names(history, asked.names, known)
-        return _without_left_out(history) if LEFT_OUT in asked.names.values() else history
+            known = options.chosen.functions if isinstance(options.chosen, Model) else frozenset()
+            history = with_usual_names(history, options.names, known)
+        return _without_left_out(history) if LEFT_OUT in options.names.values() else history
 
     def _choose(self, history: History, reading: FieldMapping | None, of_maelstrom: str | None) -> CheckerChoice:
-        """The checkers. The user's choice comes before that of the run. Raises NoModelError if none fits."""
-        asked = self.asked
+        """Choose the checkers, preferring the user's choice to the run's. Raises NoModelError if none fits."""
+        options = self.asked
         if of_maelstrom is not None:
             from .jepsen_stores import checkers_of_store
 
-            return checkers_of_store(history, of_maelstrom, asked.store, asked.engine)
-        if asked.level is not None:
-            return checkers_at_level(history, asked.level, asked.chosen, asked.engine, reading)
-        if asked.chosen is None and asked.workload is not None:
-            return checkers_of_workload(history, asked.workload, asked.engine, self.run)
-        if asked.chosen is None and self.run is not None:
-            return checkers_of_run(history, self.run, asked.engine)
-        return checkers_for(history, asked.chosen, asked.engine, reading)
+            return checkers_of_store(history, of_maelstrom, options.store, options.engine)
+        if options.level is not None:
+            return checkers_at_level(history, options.level, options.chosen, options.engine, reading)
+        if options.chosen is None and options.workload is not None:
+            return checkers_of_workload(history, options.workload, options.engine, self.run)
+        if options.chosen is None and self.run is not None:
+            return checkers_of_run(history, self.run, options.engine)
+        return checkers_for(history, options.chosen, options.engine, reading)
 
     def undecided(self, history: History, reading: FieldMapping | None, why: str) -> CheckResult:
-        """The result `unknown`. The user has named no model, so the findings of a run still count."""
+        """Return the result `unknown`. A run's recorded violations still count, unless the user named a model or level."""
         choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
         return CheckResult(self.name, history, choice, _unknown(why), self.budget, reading=reading)
 
 
 def _with_line(error: OperationError, history: History, file: str, asked: CheckOptions) -> HistoryError:
-    """The error with the line of its operation in the file, if that can be found."""
+    """Add the operation's line number to the error, if it can be found."""
     from splitbrain.histories.line_numbers import line_of
 
     line = line_of(history, error.operation, isinstance(error, AnswerError), file, asked.format, asked.options)
@@ -287,36 +292,41 @@ def _with_line(error: OperationError, history: History, file: str, asked: CheckO
 
 
 def _reread_for(asked: CheckOptions, history: History) -> History:
-    """The history as it is read for the model and the first values that the user gave, which are no guesses."""
+    """Reread the file, using the user's model and initial values to resolve its ambiguities."""
     if asked.own_model is not None:
         return _for_own_model(history)
-    is_given = isinstance(asked.chosen, Model) or asked.initial is not None
-    if not is_given or history.reading is None or history.reread is None:
+    is_explicit = isinstance(asked.chosen, Model) or asked.initial is not None
+    if not is_explicit or history.reading is None or history.reread is None:
         return history
-    first, known = set[str](), set[str]()
+    initial_tokens, known_functions = set[str](), set[str]()
     if isinstance(model := asked.chosen, Model):
-        first = {
+        initial_tokens = {
             model.name.partition(":")[2],
             option_token(model.initial) if isinstance(model.initial, str | int) else "",
         }
-        known = {*model.functions, *model.others}
+        known_functions = {*model.functions, *model.others}
     if asked.initial is not None:
-        held = initial.parse(asked.initial)
-        first |= {*map(option_token, (initial.of_keys(held) or {"": held}).values())}
-    first = {*first, *(each.strip('"') for each in first)} - {"null"}
+        initial_value = initial.parse(asked.initial)
+        initial_tokens |= {*map(option_token, (initial.of_keys(initial_value) or {"": initial_value}).values())}
+    initial_tokens = {*initial_tokens, *(each.strip('"') for each in initial_tokens)} - {"null"}
     options: dict[tuple[str, str], str] = {}
     reading = history.reading
     doubts = [entry for each in reading.questions for choice in each.choices.values() for entry in choice.items()]
     for f, kind in reading.names.items():
-        said = {*reading.answers.get(f, ()), *(key.partition(":")[2] for (_, key), _ in doubts)} & first
-        options |= {("answers", f"{option_token(f)}:{each}"): "value" for each in said if kind in ("read", "get")}
-        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in known]
+        matching_tokens = {
+            *reading.answers.get(f, ()),
+            *(key.partition(":")[2] for (_, key), _ in doubts),
+        } & initial_tokens
+        options |= {
+            ("answers", f"{option_token(f)}:{each}"): "value" for each in matching_tokens if kind in ("read", "get")
+        }
+        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in known_functions]
         options |= {("f", f): fitting[0]} if len(fitting) == 1 else {}
     return history.reread(options) if options else history
 
 
 def _for_own_model(history: History) -> History:
-    """A history that was loaded without the model is read again, unless the user has changed its operations."""
+    """Reread a history that was loaded without the user's model, unless the user has changed its operations."""
     file, reading = history.source.file, history.reading
     if file is None or history.reread is None or reading is None or reading.is_for_own_model:
         return history
@@ -324,22 +334,22 @@ def _for_own_model(history: History) -> History:
 
 
 def _without_left_out(history: History) -> History:
-    """The history without the operations that the user leaves out, and with a warning that counts them."""
-    kept = history.filter(lambda operation: operation.f != LEFT_OUT)
-    if len(kept) < len(history):
-        warning = f"--f excluded {len(history) - len(kept):,} of {len(history):,} operations"
-        return kept.with_warnings((*kept.warnings, warning))
-    return kept
+    """Remove the operations that --f excludes, and add a warning with their count."""
+    included = history.filter(lambda operation: operation.f != LEFT_OUT)
+    if len(included) < len(history):
+        warning = f"--f excluded {len(history) - len(included):,} of {len(history):,} operations"
+        return included.with_warnings((*included.warnings, warning))
+    return included
 
 
 def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
-    """The checkers' verdicts in stages. An operation that a guessed model does not know makes them unknown."""
+    """Yield the verdicts in stages. They are unknown if the history does not fit an inferred model."""
     try:
         yield from check_in_stages(choice.history, choice.checkers, budget, requested=choice.requested)
     except HistoryError as error:
         if not choice.guessed:
             raise
-        # Nobody said that this is what the history is.
+        # The model was only inferred, so this is not an error in the history.
         advice = "" if "--f " in error.reason else f": {ADVICE}"
         what = f"the model {choice.model.name}" if choice.model else "any known model"
         yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")

@@ -1,4 +1,4 @@
-"""The result of a check: the verdicts on one history, its grade, and the remarks on it."""
+"""The result of checking one history: the checkers' verdicts, the overall verdict, and warnings."""
 
 from collections.abc import Sequence
 from functools import cached_property
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 
 
 class CheckResult(Struct, frozen=True, dict=True):
-    """One history, judged by the checkers of `choice`, as far as `stage` says.
+    """The result of running the checkers of `choice` on one history, up to `stage`.
 
-    `record` is what was kept of its run, if it is from one.
+    `record` is the stored run record, if the history comes from a run.
     """
 
     path: str
@@ -42,13 +42,13 @@ class CheckResult(Struct, frozen=True, dict=True):
     is_unfinished: bool = False
     """Whether it is from a run that has no results: one that was killed, or is still running."""
     alternatives: "tuple[Alternative, ...]" = ()
-    """The answers to the question on which the verdict depends, if there is one."""
+    """The choices for an ambiguity that decides the verdict, if there is one."""
     agreement: str = ""
     """The note that all readings of the file give this verdict, if there are several."""
 
     @cached_property
     def graded(self) -> "tuple[Grade, str]":
-        """The grade, and the sentence that says why. The terminal, JSON, the page and Python all show this one."""
+        """The overall verdict and its reason, shared by the terminal, JSON, the report and the Python API."""
         if self.alternatives:
             return "unknown", self.verdicts[0].reason
         grade, sentence = grade_of(self.history, self.verdicts, self._observed)
@@ -66,9 +66,9 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @cached_property
     def has_only_writes(self) -> bool:
-        """Whether a file passes only because none of its answers could have been wrong."""
-        is_so = self.record is None and has_only_writes(self.history, self.choice, self.reading)
-        return is_so and grade_of(self.history, self.verdicts, self._observed)[0] == "valid"
+        """Whether a file passes only because none of its responses could have shown a violation."""
+        is_write_only = self.record is None and has_only_writes(self.history, self.choice, self.reading)
+        return is_write_only and grade_of(self.history, self.verdicts, self._observed)[0] == "valid"
 
     @property
     def _observed(self) -> RuntimeFindings | None:
@@ -81,7 +81,7 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @property
     def _by_model(self) -> bool:
-        """Whether the user has named what the history is judged by, whatever it is from."""
+        """Whether the checkers were neither taken from a workload nor inferred."""
         return not self.choice.from_run and not self.choice.guessed
 
     @property
@@ -98,22 +98,22 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @property
     def operations_judged(self) -> int:
-        """How many answered operations were judged, by the checker that judged the most."""
+        """The largest number of completed operations that any one checker checked."""
         return max(verdict.judged or 0 for verdict in self.verdicts)
 
     @property
     def began(self) -> int | None:
-        """When its run began, if it is from one that got so far (nanoseconds)."""
+        """The run's start time in nanoseconds, or None without a run record."""
         return None if self.record is None else self.record.started_at
 
     @cached_property
     def instead(self) -> str | None:
-        """The name of a model that differs in what nobody recorded, and by which the history is valid."""
+        """The name of a model under which the history is valid, and which differs only in unrecorded assumptions."""
         if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
             return None
         if self.verdicts[0].checker != "linearizable" or self.choice.model.is_own:
             return None
-        if self.reading is not None and self.reading.with_meaning(COUNT):  # no other model would judge them
+        if self.reading is not None and self.reading.with_meaning(COUNT):  # No other model checks counts.
             return None
         from splitbrain.checkers.advice.alternative_model import valid_instead
 
@@ -122,12 +122,12 @@ class CheckResult(Struct, frozen=True, dict=True):
     @cached_property
     def warnings(self) -> tuple[str, ...]:
         """The remarks on how the history was read, followed by the signs of a bad recording."""
-        asked = {*map(str, self.reading.questions)} if self.reading else ()
-        return (*(each for each in self.history.warnings if each not in asked), *self.notes, *self.lints)
+        questions = {*map(str, self.reading.questions)} if self.reading else ()
+        return (*(each for each in self.history.warnings if each not in questions), *self.notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """The checkers' assumptions, and the grade of the run if only its history was judged."""
+        """The checkers' assumptions, and the run's stored verdict if only its history was checked."""
         if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
             return self.choice.notes
         return (*self.choice.notes, f"the run was {verdict_name(self.record.grade)}: {self.record.sentence}")

@@ -1,4 +1,4 @@
-"""Finds the checkers for a recorded history: those the user names, those of its workload, or a guessed model."""
+"""Chooses the checkers for a recorded history: from the user's options, from its workload, or by inferring a model."""
 
 import os
 from collections.abc import Sequence, Set
@@ -35,11 +35,14 @@ _OF_MAELSTROM: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
 
 
 class CheckerChoice(Struct, frozen=True):
-    """The checkers of a history, which is in the words of the `model` if there is one.
+    """A history and the checkers to run on it.
 
-    `notes` say what was taken for granted. `guessed`: nobody said what the history is. `from_run`: the checkers are
-    those of a workload. `requested`: that workload requested the operations, so a malformed answer is the system's
-    fault.
+    Attributes:
+        history: The history, adapted to `model` if there is one.
+        notes: The assumptions that were made.
+        guessed: Whether the checkers were inferred from the operations.
+        from_run: Whether the checkers come from a workload.
+        requested: Whether that workload generated the operations, so that a malformed response is the system's fault.
     """
 
     history: History
@@ -54,7 +57,7 @@ class CheckerChoice(Struct, frozen=True):
 def checkers_for(
     history: History, chosen: Model | Checker | None, engine: str | None = None, reading: FieldMapping | None = None
 ) -> CheckerChoice:
-    """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
+    """Use the chosen model or checker, or infer one from the operations. Raises NoModelError if none fits."""
     guessed = chosen is None
     if chosen is None and engine is None and transactions.are_transactions(history):
         chosen = transactions.isolation()
@@ -87,11 +90,11 @@ def model_named(name: str) -> Model | Checker:
 
 
 def level_named(name: str) -> str:
-    """The usual name of a level of isolation or of consistency. Raises UsageError if there is none."""
-    found = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
-    found = consistency_levels.ALIASES.get(found, found)
-    if found in consistency_levels.MEANINGS:
-        return found
+    """Return the canonical name of an isolation or consistency level. Raises UsageError if it is unknown."""
+    normalized = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
+    normalized = consistency_levels.ALIASES.get(normalized, normalized)
+    if normalized in consistency_levels.MEANINGS:
+        return normalized
     try:
         return transactions.level_named(name)
     except UsageError as error:
@@ -102,9 +105,9 @@ def level_named(name: str) -> str:
 def checkers_at_level(
     history: History, level: str, chosen: Model | Checker | None, engine: str | None, reading: FieldMapping | None
 ) -> CheckerChoice:
-    """The checker of a level for transactions. Single operations get their model first, and then `at_level`.
+    """Choose the checker for an isolation level. For single operations, choose only the model: `at_level` follows.
 
-    Raises UsageError if the level is for the other kind of operations, and NoModelError.
+    Raises UsageError if the level does not apply to this type of operation, and NoModelError if no model fits.
     """
     is_of_transactions = level in transactions.EVERY
     if chosen is None and is_of_transactions:
@@ -116,19 +119,19 @@ def checkers_at_level(
             return checkers_for(history, transactions.isolation(level))
     elif level not in consistency_levels.MEANINGS:
         raise UsageError(f"the level {level} is for transactions, which need no model: pass a level or a model")
-    by = checkers_for(history, chosen, engine, reading)
-    if by.model is None:
-        what = (
+    choice = checkers_for(history, chosen, engine, reading)
+    if choice.model is None:
+        advice = (
             "transactions have their own levels (`splitbrain list levels`)"
             if chosen is None
             else "name a model, not a checker"
         )
-        raise UsageError(f"the level {level} is for single reads and writes: {what}")
-    return by
+        raise UsageError(f"the level {level} is for single reads and writes: {advice}")
+    return choice
 
 
 def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
-    """The choice with the checker of a level of consistency in place of that of linearizability."""
+    """Replace the linearizability checker with the checker for a consistency level."""
     model = model_in(by.checkers[0])
     if model is None or level == consistency_levels.LINEARIZABLE:
         return by
@@ -138,7 +141,7 @@ def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
 
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
-    """The workload of Maelstrom that judges a file: the chosen one, else that of its store or of its operations."""
+    """Return the Maelstrom workload for a file: the chosen one, the store's, or one inferred from the operations."""
     named = store.workload
     if chosen is not None:
         from ..definition.catalogue import workload
@@ -149,7 +152,7 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
     if named in (None, "kafka") and _is_kafka(history):
         return "kafka"
     if named == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
-        return None  # the operations are in our own words
+        return None  # The operations already have Splitbrain's format.
     if named is None and store.consistency_models and transactions.are_transactions(history):
         return "txn-list-append"
     return named or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
@@ -164,19 +167,19 @@ def _is_kafka(history: History) -> bool:
 
 
 def with_first_values(by: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
-    """The same checkers, for objects that hold `history.initial` at first. Raises UsageError if they cannot."""
+    """Apply the initial values in `history.initial` to the checkers. Raises UsageError if they do not support that."""
     from splitbrain.checkers.initial_values import checker_with
     from splitbrain.checkers.models.initial_values import model_with
 
     if by.model is not None:
         model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model
-        again = checkers_for(history, model_with(model, history), engine)
-        return replace(by, history=again.history, model=again.model, checkers=(*again.checkers, *by.checkers[1:]))
+        updated = checkers_for(history, model_with(model, history), engine)
+        return replace(by, history=updated.history, model=updated.model, checkers=(*updated.checkers, *by.checkers[1:]))
     checkers: list[Checker] = []
     for checker in by.checkers:
         if own := model_in(checker):
-            again = checkers_for(by.history, model_with(own, history), engine)
-            by, checkers = replace(by, history=again.history), [*checkers, *again.checkers]
+            updated = checkers_for(by.history, model_with(own, history), engine)
+            by, checkers = replace(by, history=updated.history), [*checkers, *updated.checkers]
         else:
             checkers.append(checker_with(checker, by.history))
     return replace(by, checkers=tuple(checkers))
@@ -185,7 +188,7 @@ def with_first_values(by: CheckerChoice, history: History, engine: str | None) -
 def with_counts(
     by: CheckerChoice, history: History, counting: Set[str], level: str | None, engine: str | None
 ) -> CheckerChoice:
-    """The same model, in which these operations answer counts. Raises UsageError for a level that cannot judge them."""
+    """Adapt the model so that the `counting` operations return counts. Raises UsageError for a weaker level."""
     if not counting or by.model is None:
         return by
     if level not in (None, consistency_levels.LINEARIZABLE):
@@ -205,7 +208,7 @@ def checkers_of_workload(
 
 
 def _is_of(run: "Path", chosen: "Workload") -> bool:
-    """Whether the run had this workload. Those of users are not imported, so any of them counts as the same."""
+    """Return whether the run used this workload. User workloads are not imported, so they all count as equal."""
     from ..definition.catalogue import WORKLOADS, without_loading
     from ..storage.run_directory import read_recorded
 
@@ -223,7 +226,7 @@ def _with_engine(checker: Checker, engine: str | None) -> Checker:
 
 
 def run_of(file: str) -> "Path | None":
-    """The run directory that the file is the history of, if it is that of a run."""
+    """Return the run directory whose history this file is, or None."""
     folder, name = os.path.split(file)
     if name != HISTORY or not os.path.isfile(os.path.join(folder, TEST)):
         return None
@@ -233,7 +236,7 @@ def run_of(file: str) -> "Path | None":
 
 
 def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
-    """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
+    """Return the checkers of a run's workload. A user's workload is not imported, so a model is inferred instead."""
     from ..definition.catalogue import WORKLOADS, bundled, system, without_loading, workload
     from ..storage.run_directory import read_checkers, read_recorded
 
@@ -255,10 +258,10 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
 
 
 def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
-    found = checkers_for(history, None, engine)
-    return replace(found, notes=(why, *found.notes))
+    choice = checkers_for(history, None, engine)
+    return replace(choice, notes=(why, *choice.notes))
 
 
 def assumed(checkers: Sequence[Checker]) -> tuple[str, ...]:
-    """What the models of the checkers take for granted."""
+    """Return the assumptions of the checkers' models."""
     return tuple(model.assumes for model in map(model_in, checkers) if model and model.assumes)

@@ -1,7 +1,7 @@
 """Decides which faults a run has tested.
 
 A fault is tested if an operation succeeded while it was active, or if a write that was acknowledged before its end was
-read after it. The second case is that of a restart, during which nobody is served, and which must lose nothing.
+read after it. The second case covers a restart, which serves no client but must not lose data.
 """
 
 from bisect import bisect_right
@@ -18,13 +18,13 @@ OVERWRITES: Final = frozenset({"write", "put", "set", "cas", "swap"})
 def is_any_tested(
     spans: Sequence[tuple[int, int]], succeeded: Sequence[Operation], writes: Sequence[Operation] | None
 ) -> bool:
-    """Whether one of the faults with these starts and ends is tested.
+    """Return whether any fault was tested. `spans` has each fault's start and end.
 
-    `writes` are those of the successful operations that changed something. If that is not known (None), each operation
-    counts both as a write and as a read.
+    `writes` are the successful operations that changed state. If they are unknown (None), each operation counts both as
+    a write and as a read.
     """
-    answers = sorted(map(_answered, succeeded))
-    if any(bisect_right(answers, start) < bisect_right(answers, end) for start, end in spans):
+    completion_times = sorted(map(_answered, succeeded))
+    if any(bisect_right(completion_times, start) < bisect_right(completion_times, end) for start, end in spans):
         return True
     return any(written <= end < read for written, read in _reads_of_writes(succeeded, writes) for _, end in spans)
 

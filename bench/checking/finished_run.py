@@ -1,4 +1,4 @@
-"""The record of a run that has been driven to its end, and is now to be judged."""
+"""The data of a finished run, which is the input for checking it."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ from ..runtimes.runtime import RuntimeRecord
 
 @dataclass(frozen=True, slots=True)
 class RunnerSummary:
-    """What a run did, apart from its history."""
+    """The runner's observations, apart from the history."""
 
     operations: int
     healed_at: int | None
@@ -31,20 +31,20 @@ class RunnerSummary:
     started_at: int = 0
     warmed_at: int = 0  # the end of the warm-up, if there was one
     due_at: Mapping[int, int] = field(default_factory=dict)
-    """When each fault with a time of its own was injected or armed. A warm-up and outages make that later."""
+    """When each timed fault was injected or armed. The warm-up and outages delay this."""
     undone_at: Mapping[int, int] = field(default_factory=dict)
-    """When the plan or the course ended each fault. The effect of a kill lasts longer, until its server is ready."""
+    """When the schedule or a controller ended each fault. A kill's effect lasts longer, until its server is ready."""
     left: frozenset[int] = frozenset()
-    """The units that it did not come to, or whose moment never came."""
+    """The ids of faults that the run did not reach, or whose trigger never occurred."""
     awaited: Mapping[int, int] = field(default_factory=dict)
     """For each unit of `patient-clients`, the number of operations that outlasted their timeout."""
     warnings: tuple[str, ...] = ()
     first_final: int | None = None
-    """The number of the first operation of the final requests, if the run came to them."""
+    """The operation index of the first final request, if the run got that far."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
-    """For each operation that was given up after a timeout of its own request, that timeout."""
+    """For each operation that exceeded a per-request timeout, that timeout."""
     changes: tuple[Change, ...] = ()
-    """The ends of the scenes of a walk."""
+    """The changes that ended the quorum churn steps."""
     ignored: tuple[str, ...] = ()
     """The reasons why failures of test programs do not count."""
     exchanges: Sequence[Exchange] = ()
@@ -62,7 +62,7 @@ class ResponseQuestion:
 
 @dataclass(frozen=True)
 class FinishedRun:
-    """The record of a driven run. `interrupted` says why it is incomplete, and is "" if it is complete."""
+    """`interrupted` is the reason why the run is incomplete, or ""."""
 
     history: History
     summary: RunnerSummary
@@ -76,14 +76,14 @@ class FinishedRun:
 
     @property
     def effects(self) -> tuple[Effect, ...]:
-        """What each fault of the plan did, those that never fired included."""
+        """The effect of each scheduled fault, including faults that never fired."""
         by_unit = {effect.unit: effect for effect in self.world.effects}
         by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
 
     @property
     def power_failures(self) -> list[tuple[Effect, int]]:
-        """Each fault `power` that began, and the time at which the power failed. The heal may cut its stall short."""
+        """Each `power` fault that began, with the time of the power loss. Ending the fault may shorten its disk stall."""
         pairs = (
             (each, fault) for each, fault in zip(self.effects, self.faults, strict=True) if fault.family == "power"
         )

@@ -1,4 +1,4 @@
-"""Makes the grade of a history or a run, and finds the weaker guarantees of a history that is not linearizable."""
+"""Computes the overall verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
@@ -19,11 +19,14 @@ CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
 
 
 class RuntimeFindings(Struct, frozen=True):
-    """The findings of a run that its history does not show.
+    """The observations of a run that its history does not show.
 
-    `objection` is the grade, with its reason, that the run has even if every answer was right: `inert` if no fault had
-    an effect, for example. `of_world` is such an objection of the world, whose faults may have gone wrong, and comes
-    before the reasons of a vacuous history. `interrupted` says what ended the run before it could be judged.
+    Attributes:
+        objection: The grade and reason that apply even if every response was correct, such as `inert` if no fault had
+            an effect.
+        of_world: A similar result from the mode, whose fault injection may have failed. It takes precedence over a
+            vacuous history.
+        interrupted: The reason why the run ended before it could be checked.
     """
 
     findings: "Sequence[Finding]" = ()
@@ -38,13 +41,14 @@ class RuntimeFindings(Struct, frozen=True):
 UNFINISHED: Final = RuntimeFindings(
     objection=("interrupted", "no violation in the recorded history, but the run saved no results")
 )
-"""A run that was killed, is still running, or found no room for its results."""
+"""The findings of a run that was killed, is still running, or had no disk space for its results."""
 
 
 def grade_of(history: History, verdicts: Sequence[Verdict], run: RuntimeFindings | None = None) -> "tuple[Grade, str]":
-    """The grade, and the sentence that says why. Every grade is made here; all other code only shows it.
+    """Return the overall verdict and its reason.
 
-    A failure comes first, then a verdict that is not known, then the reason why the history or the run proves nothing.
+    A failure takes precedence over an unknown verdict, and that over the reasons why the history or run tested too
+    little.
     """
     if run is None:
         return grade_history(history, verdicts)
@@ -80,22 +84,22 @@ def is_cut_short(record: "RunRecord") -> bool:
 
 
 def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
-    """The grade of a history from anywhere, and the sentence that says why."""
-    if wrong := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
-        return "invalid", "; ".join(wrong)
-    empty = vacuous(history)
+    """Return the verdict and its reason from the history alone, without a run's observations."""
+    if violations := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
+        return "invalid", "; ".join(violations)
+    vacuous_reason = vacuous(history)
     undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
-    if undecided and (empty is None or any(verdict.judged != 0 for verdict in undecided)):
+    if undecided and (vacuous_reason is None or any(verdict.judged != 0 for verdict in undecided)):
         return "unknown", "; ".join(verdict.reason for verdict in undecided)
-    if empty is not None:
-        return "vacuous", empty
+    if vacuous_reason is not None:
+        return "vacuous", vacuous_reason
     return "valid", "; ".join(verdict.reason for verdict in verdicts)
 
 
 def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[Grade, str] | None":
-    """The grade of a run in which something was wrong, and the sentence that says what; None if nothing was.
+    """Return the verdict and reason of a failed run, or None if it did not fail.
 
-    Its checkers judge the history, which tells of none of the others: they were seen while the run went on.
+    Crashes, invariant violations and liveness failures are observed during the run. The history does not show them.
     """
     crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
@@ -110,9 +114,9 @@ def _grade_broken(verdicts: Sequence[Verdict], run: RuntimeFindings) -> "tuple[G
 
 
 def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budget) -> "Graded | None":
-    """Which weaker guarantees a history that is not linearizable still meets.
+    """Find the weaker guarantees that a nonlinearizable history still meets.
 
-    None if the verdict is not invalid, or if there are operations that the model does not know.
+    Return None if the verdict is not invalid, or if the model does not know all operations.
     """
     if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
         return None  # The checker looked at a part of the history.
@@ -124,9 +128,9 @@ def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budg
 def grade_verdicts(
     history: History, checkers: Sequence[Checker], verdicts: Sequence[Verdict], budget: Budget
 ) -> "Graded | None":
-    """Which weaker guarantees a history still meets, by the first of the verdicts that says it is not linearizable.
+    """Find the weaker guarantees for the first linearizability violation, or return None.
 
-    Each verdict is by the checker in the same place. None if no verdict says so.
+    `checkers` and `verdicts` correspond by position.
     """
     for checker, verdict in zip(checkers, verdicts, strict=True):
         model = model_in(checker)
@@ -138,7 +142,7 @@ def grade_verdicts(
 
 
 def beyond(graded: "Graded | None") -> tuple[str, ...]:
-    """The grade as lines for people; none if there is no grade."""
+    """Format the weaker guarantees for display."""
     if graded is None:
         return ()
     from splitbrain.checkers.consistency import grading

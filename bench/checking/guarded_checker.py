@@ -1,4 +1,4 @@
-"""Catches an exception of a checker. It proves nothing about the system, so the run is kept and graded `unknown`."""
+"""Catches a checker's exceptions. They say nothing about the system, so the run is saved with an unknown verdict."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -14,7 +14,7 @@ from splitbrain.support.tracebacks import line_of
 
 @dataclass(frozen=True)
 class Guarded:
-    """A checker, or one with a model, that may be anybody's. What it raises becomes a reason."""
+    """Wraps a checker that may run user code, and turns its exceptions into the reason of a verdict."""
 
     checker: Checker
 
@@ -24,7 +24,6 @@ class Guarded:
 
     @property
     def model(self) -> Model | None:
-        """The model by which it judges, None if it has none."""
         return model_in(self.checker)
 
     def signatures(self, history: History) -> Signatures | None:
@@ -41,24 +40,24 @@ class Guarded:
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdicts of the checker; if it raises before the first, one that nothing is known."""
+        """Yield the checker's verdicts, or an unknown verdict if it raises before the first one."""
         last: Verdict | None = None
         try:
             for verdict in stages(self.checker, history, budget):
                 if not isinstance(verdict, Verdict):
-                    what = f"the checker {self.name} returned {verdict!r:.80}, not a splitbrain.Verdict"
-                    yield Verdict(self.name, Validity.UNKNOWN, what)
+                    reason = f"the checker {self.name} returned {verdict!r:.80}, not a splitbrain.Verdict"
+                    yield Verdict(self.name, Validity.UNKNOWN, reason)
                     return
                 last = verdict
                 yield verdict
         except SplitbrainError:
             raise
         except (Exception, SystemExit) as error:
-            what = self._raised(error)
+            reason = self._raised(error)
             if last is None:
-                yield Verdict(self.name, Validity.UNKNOWN, what)
+                yield Verdict(self.name, Validity.UNKNOWN, reason)
             else:
-                yield replace(last, reason=f"{last.reason}; {what}")
+                yield replace(last, reason=f"{last.reason}; {reason}")
 
     def _raised(self, error: BaseException) -> str:
         return f"the checker {self.name} raised {type(error).__name__}: {error} ({line_of(error)})"

@@ -1,4 +1,7 @@
-"""The objections to a run whose checkers found nothing: the reasons why it is `vacuous` or `inert`, and no pass."""
+"""Finds the reason why a run without violations is inconclusive (`vacuous` or `inert`). README.md lists the rules.
+
+The *heal* is the end of fault injection.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -34,7 +37,7 @@ NO_SPLIT_BRAIN: Final = (
 )
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
 SOME_WORK: Final = 5
-"""So many operations must succeed before the heal of an application, if most others do not."""
+"""The number of successes that an application needs before the heal, if most of its operations fail."""
 
 NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
 """A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
@@ -53,37 +56,37 @@ class InconclusiveReason(NamedTuple):
 
 
 def objection_to(run: RunMetrics) -> InconclusiveReason | None:
-    """The first objection that holds; None if the run proves something."""
-    objection = _first_objection(run)
-    if objection is not None and objection.grade == "vacuous" and (outage := unserved_majority(run)):
-        # The system is why so little succeeded, and a longer test would not help.
+    """Return the first reason why the run is inconclusive, or None."""
+    reason = _first_objection(run)
+    if reason is not None and reason.grade == "vacuous" and (outage := unserved_majority(run)):
+        # The system itself was unavailable, so a longer test would not help.
         return InconclusiveReason("vacuous", "majority-unavailable", outage.sentence)
-    return objection
+    return reason
 
 
 def _first_objection(run: RunMetrics) -> InconclusiveReason | None:
-    played = run.played
-    healed_at = played.summary.healed_at
+    finished = run.played
+    healed_at = finished.summary.healed_at
     is_application = run.system.fault_model.application
     must_serve_until = None if is_application else healed_at
-    if of_faults := objection_to_faults(played.history, played.faults, played.effects, must_serve_until):
-        return of_faults
+    if fault_reason := objection_to_faults(finished.history, finished.faults, finished.effects, must_serve_until):
+        return fault_reason
     if healed_at is None or run.is_chosen:
         return None
-    if not played.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
+    if not finished.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
         return InconclusiveReason("inert", "no-thread-suspended", NO_STALL)
-    objections = TO_APPLICATIONS if is_application else OBJECTIONS
+    rules = TO_APPLICATIONS if is_application else OBJECTIONS
     return next(
-        (InconclusiveReason(grade, code, sentence) for grade, code, find in objections if (sentence := find(run))), None
+        (InconclusiveReason(grade, code, sentence) for grade, code, find in rules if (sentence := find(run))), None
     )
 
 
 def objection_to_faults(
     history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
 ) -> InconclusiveReason | None:
-    """The objection to a run whose faults had no effect, or left clients hardly served; None for any other run.
+    """Return a reason if the faults had no effect or almost nothing succeeded under them, and otherwise None.
 
-    `healed_at` is when all faults were over (nanoseconds). This holds for chosen operations too.
+    `healed_at` is when all faults had ended (nanoseconds). These rules also apply to tests with fixed requests.
     """
     if inert(plan, effects):
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
@@ -126,11 +129,11 @@ def no_write_before_recovery(run: RunMetrics) -> str:
     if run.tested.writes != 0:
         return ""
     before_heal = [each for each in run.operations if each.invoked < run.end]
-    asked, advice = pluralize(len(before_heal), "operation"), "give the run more --time"
+    count_text, advice = pluralize(len(before_heal), "operation"), "give the run more --time"
     if before_heal and all(each.outcome == "fail" for each in before_heal):
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
     since = ", not counting the warm-up" if run.played.summary.warmed_at else ""
-    return f"no write was acknowledged before the faults ended ({asked} until then{since}): {advice}"
+    return f"no write was acknowledged before the faults ended ({count_text} until then{since}): {advice}"
 
 
 def few_successes(run: RunMetrics) -> str:
@@ -155,17 +158,17 @@ def stopped_serving(run: RunMetrics) -> str:
     last = run.operations[len(before) :] or (() if run.effective else before[-ENOUGH:])
     if not last or any(each.outcome == "ok" for each in last):
         return ""
-    unanswered = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
+    trailing_failures = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
     if run.effective:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
-    return f"the system stopped serving, and none of the last {pluralize(unanswered, 'operation')} succeeded: {advice}"
+    return f"the system stopped serving, and none of the last {pluralize(trailing_failures, 'operation')} succeeded: {advice}"
 
 
 def stopped_serving_one_kind(run: RunMetrics) -> str:
-    """The system has stopped serving one kind of operation, or one key.
+    """The system stopped serving one type of operation, on all keys or on one key.
 
-    The other operations would hide it: a store whose disk is full answers reads for ever.
+    Other operations would hide this: a store whose disk is full keeps serving reads.
     """
     unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
     for each in run.operations:
@@ -218,7 +221,7 @@ def no_fault_tested(run: RunMetrics) -> str:
 
 
 def no_chance_of_split_brain(run: RunMetrics) -> str:
-    """Several servers were partitioned, and turned all clients away meanwhile."""
+    """Several servers were partitioned, and clients tried but never succeeded during the faults."""
     could_split = "partition" in run.tested.episodes and run.test.servers > 1
     has_served = run.tested.succeeded_during_faults or run.tested.succeeded_after_crashes
     if could_split and not has_served and run.active.turns_away(run.operations):
@@ -237,7 +240,7 @@ OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-fault-tested", no_fault_tested),
     ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
-"""Each function returns its sentence, or "" if it does not hold. The first one that holds decides."""
+"""The rules as (grade, code, function). A function returns its reason or "". The first reason decides."""
 TO_APPLICATIONS: Final[Sequence[tuple[Grade, str, Callable[[RunMetrics], str]]]] = (
     ("vacuous", "no-write", no_write),
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),

@@ -1,4 +1,4 @@
-"""Chooses the checkers for a history that Maelstrom or Jepsen recorded, and puts it in the words of these checkers."""
+"""Chooses the checkers for a history that Maelstrom or Jepsen recorded, and converts its operations for them."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -31,9 +31,13 @@ _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
 
 
 def checkers_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
-    """The checkers of one of Maelstrom's workloads. Raises NoModelError for a consistency model that is not judged."""
-    by = _of_workload(history, workload, store, engine)
-    return replace(by, checkers=(*by.checkers, _Availability(store.availability))) if store.availability else by
+    """Return the checkers for a Maelstrom workload. Raises NoModelError for an unsupported consistency model."""
+    choice = _of_workload(history, workload, store, engine)
+    return (
+        replace(choice, checkers=(*choice.checkers, _Availability(store.availability)))
+        if store.availability
+        else choice
+    )
 
 
 def _of_workload(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
@@ -61,18 +65,20 @@ def _of_workload(history: History, workload: str, store: Store, engine: str | No
 
 
 def _of_set(history: History) -> CheckerChoice:
-    """Maelstrom takes the answer of a read as a set. An unanswered add must stay once a read has found it."""
-    once = map_operations(history, _without_repeats)
-    repeating = [each.index for each, own in zip(history, once, strict=True) if own is not each]
+    """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it has been read."""
+    deduplicated = map_operations(history, _without_repeats)
+    repeating = [each.index for each, own in zip(history, deduplicated, strict=True) if own is not each]
     notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
-    is_open = ("add", "info") in history.counts
-    return CheckerChoice(once, (converged_set, set_full()) if is_open else (converged_set,), notes=tuple(notes))
+    has_unknown_adds = ("add", "info") in history.counts
+    return CheckerChoice(
+        deduplicated, (converged_set, set_full()) if has_unknown_adds else (converged_set,), notes=tuple(notes)
+    )
 
 
 def _without_repeats(operation: Operation) -> Operation:
-    found = operation.output if operation.f == "read" and isinstance(operation.output, tuple) else ()
-    elements = dict(zip(all_canonical(found), found, strict=True))
-    return operation if len(elements) == len(found) else replace(operation, output=tuple(elements.values()))
+    returned = operation.output if operation.f == "read" and isinstance(operation.output, tuple) else ()
+    elements = dict(zip(all_canonical(returned), returned, strict=True))
+    return operation if len(elements) == len(returned) else replace(operation, output=tuple(elements.values()))
 
 
 def _isolation(model: str) -> Checker:
@@ -95,7 +101,7 @@ def _as_ping(operation: Operation) -> Operation:
 
 
 def _with_final_reads(history: History, store: Store) -> History:
-    """The history in which each final read names its process, as those of a run name their server."""
+    """Mark each final read by setting its input to its process. In a Splitbrain run, that input is the server."""
     if store.is_cut_short or any(each.f == "read" and each.input is not None for each in history):
         return history
     finals = history.operations[-store.final :] if store.final else _last_reads(history.operations)
@@ -106,13 +112,13 @@ def _with_final_reads(history: History, store: Store) -> History:
 
 
 def _last_reads(operations: Sequence[Operation]) -> Sequence[Operation]:
-    """The final reads of a history without marks. Maelstrom ends a test with one read by each process."""
-    found: dict[int, Operation] = {}
+    """Infer the final reads if none is marked. Maelstrom ends a test with one read by each process."""
+    by_process: dict[int, Operation] = {}
     for operation in reversed(operations):
-        if operation.f != "read" or operation.process in found:
+        if operation.f != "read" or operation.process in by_process:
             break
-        found[operation.process] = operation
-    reads = [*found.values()]
+        by_process[operation.process] = operation
+    reads = [*by_process.values()]
     while reads and reads[-1].outcome == "info":  # its process may have ended before the final reads
         reads.pop()
     return reads

@@ -1,4 +1,4 @@
-"""Checks several files as one history, and asks if the verdict depends on whether they are one."""
+"""Checks several files as one history, and asks the user if joining them changes the verdict."""
 
 from collections.abc import Iterator, Sequence
 
@@ -31,7 +31,7 @@ def groups_among(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> l
 
 
 def judge_joined(paths: Sequence[str], asked: CheckOptions, budget: Budget) -> Iterator[CheckResult]:
-    """The results for the joined files, as `judge` gives them."""
+    """Join the files into one history, and yield the results of `check_history`."""
     try:
         with time_limit(budget.seconds):
             history = joined(name_of(paths), paths, asked.format, asked.options)

@@ -1,4 +1,4 @@
-"""Counts the changes of the leader in a run, and finds the faults that took a leader away."""
+"""Counts a run's leader changes, and finds the faults that made a leader unavailable."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -45,7 +45,7 @@ class Leaders:
 
     @property
     def failovers(self) -> int | None:
-        """How often the lead went to another server. None if there was no leader."""
+        """The number of leader changes, or None if there was no leader."""
         changes = (one.server != other.server for terms in self._terms.values() for one, other in pairwise(terms))
         return sum(changes) + self._promotions() if self._terms or self._sharded_roles else None
 

@@ -1,4 +1,4 @@
-"""Checks a run while it goes on, so that it can end at the first violation."""
+"""Checks a run in progress, so that it can stop at the first violation."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -20,19 +20,20 @@ AFTER_INTERRUPT: Final = Budget(1.0)
 
 
 def wrong_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
-    """The invalid verdicts on a run that was cut short. Only a streamed checker can judge a part of a run."""
+    """Return the invalid verdicts of an interrupted run. Only streaming checkers can check an incomplete history."""
     verdicts: tuple[Verdict, ...] = ()
-    if able := [Guarded(each) for each in checkers if isinstance(each, StreamedChecker)]:
-        with suppress(KeyboardInterrupt, SplitbrainError):  # The run is no pass anyway, and its history is kept.
-            for judged in check_in_stages(history, able, AFTER_INTERRUPT, requested=True):
-                verdicts = judged.verdicts
+    if streaming := [Guarded(each) for each in checkers if isinstance(each, StreamedChecker)]:
+        with suppress(KeyboardInterrupt, SplitbrainError):  # The run cannot pass anyway, and its history is saved.
+            for stage in check_in_stages(history, streaming, AFTER_INTERRUPT, requested=True):
+                verdicts = stage.verdicts
     return Verdicts(tuple(each for each in verdicts if each.validity is Validity.INVALID))
 
 
 class LiveChecker:
-    """Shows a run to those that can tell before its end that something is wrong.
+    """Feeds a run's events to streaming checkers, and watches for invariant violations.
 
-    `stopped` says what they saw first, in words; "" as long as there is nothing. Raises UsageError if nobody can tell.
+    `stopped` is a message with the time of the first violation, or "". Raises UsageError if there are neither streaming
+    checkers nor monitors.
     """
 
     def __init__(self, checkers: Sequence[Checker], monitors: bool) -> None:
@@ -47,7 +48,7 @@ class LiveChecker:
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """What checkers could not follow to the end of the run: that is judged only afterwards."""
+        """Warnings about checkers and keys that the live check gave up on. They are still checked after the run."""
         keys = ", ".join(format_value(key, 40) for stream in self._streams for key in stream.given_up)
         too_many = (
             f"the live check gave up on {keys} because there were too many possible states; the check after "
@@ -56,12 +57,12 @@ class LiveChecker:
         return (*self._failed, *((too_many,) if keys else ()))
 
     def event(self, event: Event) -> None:
-        """Take in what goes into the journal."""
+        """Feed a history event to the checkers."""
         for stream in tuple(self._streams):
             try:
                 violation = stream.feed(event)
             except Exception as error:
-                # A model may be anybody's, and an answer may be none: the check after the run looks at all of it.
+                # A user's model may raise, or a response may be malformed. The check after the run covers both.
                 self._streams.remove(stream)
                 reason = f"{type(error).__name__}: {error}"
                 self._failed += (f"the live check ended early: {reason}; check the model and the responses",)
@@ -70,7 +71,7 @@ class LiveChecker:
                 self.stop(event.time)
 
     def report(self, report: RuntimeEvent, now: int) -> None:
-        """Take in what happened in the world."""
+        """Stop the run if the mode reports an invariant violation."""
         if isinstance(report, InvariantBroken):
             self.stop(now)
 

@@ -1,4 +1,4 @@
-"""Decides between a stale read and a lost write with what a run knows beyond its operations."""
+"""Distinguishes lost writes from stale reads, using a run's faults and the server of each operation."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -27,7 +27,7 @@ from .stages import Verdicts
 
 
 def of_single_server(judged: Verdicts, history: History, *, is_stopped: bool = False) -> Verdicts:
-    """The verdicts of a run of one server. No replica can lag there, so a write that a restart took is lost."""
+    """Reclassify a stale read after a restart as a lost write. A single server has no replica that could lag."""
 
     def lost(evidence: Evidence) -> Evidence:
         is_lost = evidence.anomaly in MAYBE_STALE and _is_gone_since_restart(evidence, history, is_stopped)
@@ -39,7 +39,7 @@ def of_single_server(judged: Verdicts, history: History, *, is_stopped: bool = F
 def with_final_reads(
     judged: Verdicts, history: History, checkers: Sequence[Checker], servers: Collection[str], asked: Mapping[int, str]
 ) -> Verdicts:
-    """Name a loss if every server misses a write after recovery. `asked` has the server of each operation, if known."""
+    """Report a lost write if every server misses it after recovery. `asked` maps operation indices to servers."""
     if not any(event.what == "heal" for event in history.nemesis):
         return judged
     recovered_at = min(event.time for event in history.nemesis if event.what == "heal")
@@ -90,10 +90,10 @@ def _missed_writes(reads: Sequence[Operation], operations: Sequence[Operation]) 
 
 
 def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: bool) -> bool:
-    """Whether the server restarted between the missed write and the read, and nobody has found a missed value since.
+    """Return whether the server restarted between the missed write and the read, and no missed value was seen since.
 
-    If the run was stopped at the read, the server may still have been loading its data. Then only a fault that harms
-    the disk counts.
+    If the run was stopped at the read, the server may still have been loading its data. Then only storage faults and
+    power failures count.
     """
     culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
     old = observed_value(culprit)
@@ -102,22 +102,24 @@ def _is_gone_since_restart(evidence: Evidence, history: History, is_stopped: boo
         return False
     missed = max(newer, key=lambda each: each.invoked)
     families = (*STORAGE, "power") if is_stopped else KILLS
-    answered, asked = missed.completed or 0, culprit.completed or 0
-    kills = [each for each in active(spans(history.nemesis), answered, asked) if each.family in families]
-    restart = max((each.stop for each in kills if each.stop is not None and each.stop <= asked), default=None)
+    write_end, read_end = missed.completed or 0, culprit.completed or 0
+    kills = [each for each in active(spans(history.nemesis), write_end, read_end) if each.family in families]
+    restart = max((each.stop for each in kills if each.stop is not None and each.stop <= read_end), default=None)
     if restart is None:
         return False
     operations = on_keys(history, (culprit.key,))[culprit.key]
     before = [each for each in operations if each.invoked < restart and not each.precedes(missed)]
     values = [written(each) for each in before if not refused(each)]
     values += [seen.value] if (seen := observed_value(missed)) else []
-    gone = [value for value in values if value is not None and not mentions(old.value, value)]
+    missing_values = [value for value in values if value is not None and not mentions(old.value, value)]
     later = (observed_value(each) for each in operations if (each.completed or 0) > restart)
-    return bool(gone) and not any(mentions(found.value, value) for found in later if found for value in gone)
+    return bool(missing_values) and not any(
+        mentions(observed.value, value) for observed in later if observed for value in missing_values
+    )
 
 
 def _renamed(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdict:
-    """A loss comes before a stale read."""
+    """Reclassify the counterexamples and update the reason. A lost write is listed before a stale read."""
     evidence = [*map(rename, verdict.evidence)]
     if not evidence:
         return verdict
@@ -127,5 +129,5 @@ def _renamed(verdict: Verdict, rename: Callable[[Evidence], Evidence]) -> Verdic
     return replace(verdict, evidence=tuple(evidence), reason=verdict.reason.replace(old, new, 1))
 
 
-def _with_verdicts(judged: Verdicts, verdicts: Iterable[Verdict]) -> Verdicts:
-    return msgspec.structs.replace(judged, verdicts=tuple(verdicts))
+def _with_verdicts(stage: Verdicts, verdicts: Iterable[Verdict]) -> Verdicts:
+    return msgspec.structs.replace(stage, verdicts=tuple(verdicts))

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class CheckOptions(Struct, frozen=True):
-    """The user's choices: the model, checker or workload that judges a history, and how its file is read."""
+    """The user's choices: the model, checker or workload for a history, and how to read its file."""
 
     chosen: Model | Checker | None = None
     workload: "Workload | None" = None
@@ -25,25 +25,25 @@ class CheckOptions(Struct, frozen=True):
     fields: str = ""
     answers: str = ""
     is_shared: bool = False
-    """Whether the options are for several files, of which one may lack a word that they name."""
+    """Whether the options apply to several files. Then it is not an error if one file does not use an option."""
     initial: str | None = None
-    """The first values, in JSON."""
+    """The initial values, as JSON."""
     store: Store = Store()
     """The facts that Jepsen or Maelstrom stored beside the file."""
     level: str | None = None
-    """The level of isolation or consistency that is asked for, by its usual name."""
+    """The canonical name of the requested isolation or consistency level."""
 
     @property
     def own_model(self) -> Model | None:
-        """The model that judges, by itself or in the workload, if the user wrote it."""
+        """The user-defined model, chosen directly or through the workload, or None."""
         models = map(model_in, self.workload.checkers) if self.workload and self.chosen is None else [self.chosen]
         return next((each for each in models if isinstance(each, Model) and each.is_own), None)
 
     @property
     def options(self) -> Options:
         """The options that say how a file is read."""
-        found = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
+        read_options = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
         model = self.own_model
         if model is None or model.functions == {"txn"}:  # the readers of transactions come first
-            return found
-        return found | {OWN_MODEL: "\n".join(sorted(model.functions))}
+            return read_options
+        return read_options | {OWN_MODEL: "\n".join(sorted(model.functions))}

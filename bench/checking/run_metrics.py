@@ -21,7 +21,7 @@ from .writes import acknowledged_writes
 
 
 class RunMetrics:
-    """The facts of a run from which its objections and caveats follow. Times are nanoseconds."""
+    """The measurements that decide whether a run is inconclusive or has caveats. Times are in nanoseconds."""
 
     def __init__(
         self, test: Test, system: System, workload: Workload, deployment: Deployment, played: FinishedRun
@@ -34,7 +34,7 @@ class RunMetrics:
         self.operations = [each for each in played.history.operations if each.invoked >= summary.warmed_at]
         """The operations after the warm-up."""
         self.writes = acknowledged_writes(self.operations, workload.checkers)
-        """Those of them that have changed something; None if that is not known."""
+        """The acknowledged writes among them, or None if writes cannot be identified."""
         disturbed = {fault.unit for fault in disturbing(played.faults)}
         self.effective = [
             each for each in effects if each.count and each.started is not None and each.unit in disturbed
@@ -62,15 +62,15 @@ class RunMetrics:
     @cached_property
     def leaders(self) -> Leaders:
         """The leaders until the first fault after the heal."""
-        world = self.played.world
-        roles = world.roles if world.servers is None else world.servers.roles
+        runtime = self.played.world
+        roles = runtime.roles if runtime.servers is None else runtime.servers.roles
         until = min((each.started or 0 for each in self.after_heal), default=inf)
         first_fault = min((each.started or 0 for each in self.effective), default=self.end)
         return Leaders([span for span in roles if span.start <= until], self._groups, first_fault)
 
     @cached_property
     def on_leaders(self) -> list[Effect]:
-        """The faults that took a leader away."""
+        """The faults that stopped a leader or cut it off from its majority."""
         units = {unit.fault.unit: unit for unit in self.played.summary.units}
         return [
             each for each in self.effective if each.unit in units and self.leaders.taken_away(units[each.unit], each)
@@ -80,8 +80,8 @@ class RunMetrics:
     def tested(self) -> RunCounts:
         succeeded = [each for each in self.played.history.operations if each.outcome == "ok"]
         writes = self.writes
-        passing = ActiveTime((each for each in self.effective if each.family != "crash"), self.end)
-        succeeded_during, writes_during = passing.answers(succeeded), passing.answers(writes or ())
+        transient = ActiveTime((each for each in self.effective if each.family != "crash"), self.end)
+        succeeded_during, writes_during = transient.answers(succeeded), transient.answers(writes or ())
         return RunCounts(
             succeeded=len(succeeded),
             succeeded_during_faults=succeeded_during,
@@ -97,7 +97,7 @@ class RunMetrics:
 
 
 class ActiveTime:
-    """The times until `end` at which at least one of some faults was active."""
+    """The union of the intervals in which the faults were active, up to `end`."""
 
     def __init__(self, effects: Iterable[Effect], end: int) -> None:
         self._starts: list[int] = []
@@ -114,17 +114,17 @@ class ActiveTime:
         return sum(self._stops) - sum(self._starts)
 
     def meets(self, operation: Operation) -> bool:
-        """Whether the operation was open at one of these times."""
+        """Return whether the operation overlapped a fault."""
         return self._overlaps(
             operation.invoked, self._stops[-1] if operation.completed is None else operation.completed
         )
 
     def answers(self, operations: Iterable[Operation]) -> int:
-        """How many of the operations were completed at one of these times."""
+        """Count the operations that completed during a fault."""
         return sum(self._overlaps(each.completed, each.completed) for each in operations if each.completed is not None)
 
     def turns_away(self, operations: Iterable[Operation]) -> bool:
-        """Whether an operation that was invoked at one of these times did not succeed."""
+        """Return whether an operation that was invoked during a fault did not succeed."""
         return any(self._overlaps(each.invoked, each.invoked) for each in operations if each.outcome != "ok")
 
     def _overlaps(self, start: int, stop: int) -> bool:
@@ -133,6 +133,6 @@ class ActiveTime:
 
 
 def span_of(effect: Effect, end: int) -> tuple[int, int]:
-    """When a fault began, and when it was over, but not after `end`."""
+    """Return a fault's start and stop times. The stop is capped at `end`, but never precedes the start."""
     start = effect.started or 0
     return start, max(start, end if effect.stopped is None else min(effect.stopped, end))

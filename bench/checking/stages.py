@@ -1,6 +1,6 @@
-"""Judges a history in stages: first the verdict, then the evidence, then which weaker guarantees it still meets.
+"""Checks a history in stages: the verdict, then the counterexample, then the weaker guarantees that still hold.
 
-The result of each stage is reported at once, so an interrupt loses only the later stages.
+Each stage is reported immediately, so an interrupt loses only the later stages.
 """
 
 from collections.abc import Iterator, Sequence
@@ -26,10 +26,10 @@ BEYOND: Final = "looking for weaker guarantees"
 
 
 class Verdicts(Struct, frozen=True):
-    """What is known of a history so far: a verdict of each checker, and the weaker guarantees that it still meets.
+    """The results so far: each checker's verdict, and the weaker guarantees (`graded`).
 
-    `next` says what is being looked for until the next one comes, in words; "" in the last one. `interrupted` says that
-    the user did not want to wait for it (Ctrl-C).
+    `next` describes the following stage, and is "" in the last result. `interrupted` means that Ctrl-C skipped the
+    remaining stages.
     """
 
     verdicts: tuple[Verdict, ...]
@@ -41,13 +41,13 @@ class Verdicts(Struct, frozen=True):
 def check_in_stages(
     history: History, checkers: Sequence[Checker], budget: Budget, *, requested: bool = False
 ) -> Iterator[Verdicts]:
-    """Judge the history. Each that is given says more than the one before, and replaces it.
+    """Check the history, and yield increasingly detailed results. Each replaces the previous one.
 
-    The first comes when every checker has decided. No validity changes after it, and Ctrl-C only ends the search for
-    more: there is one last, as far as it got. Each checker may use the budget, evidence included; what is left of it by
-    then is for what the history still is.
+    The first comes when every checker has decided. Validity never changes after that, and Ctrl-C only yields a last,
+    partial result. Each checker may use the budget, including its counterexample search. The remaining time is for the
+    weaker guarantees.
 
-    All checkers stand behind the gate, and `requested` is as `gated` takes it. Raises as the gate and the checkers do.
+    The checkers run through `gated`, which defines `requested`. Its exceptions and the checkers' propagate.
     """
     begun = monotonic()
     staged = gated(checkers, history, budget, requested=requested)
@@ -64,14 +64,14 @@ def check_in_stages(
         return
     yield Verdicts(tuple(verdicts), next=EVIDENCE)
     try:
-        INTERRUPTS.hear()  # what came while the verdict was shown
-        for place, each in enumerate(staged):
+        INTERRUPTS.hear()  # Handle a Ctrl-C that arrived while the verdict was shown.
+        for index, each in enumerate(staged):
             for verdict in each:
-                verdicts[place] = verdict
+                verdicts[index] = verdict
         yield Verdicts(tuple(verdicts), next=BEYOND)
         INTERRUPTS.hear()
-        left = None if budget.seconds is None else max(0.0, begun + budget.seconds - monotonic())
-        graded = grade_verdicts(history, checkers, verdicts, replace(budget, seconds=left))
+        seconds_left = None if budget.seconds is None else max(0.0, begun + budget.seconds - monotonic())
+        graded = grade_verdicts(history, checkers, verdicts, replace(budget, seconds=seconds_left))
     except KeyboardInterrupt:
         yield Verdicts(tuple(verdicts), interrupted=True)
     else:

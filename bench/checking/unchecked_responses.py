@@ -1,4 +1,4 @@
-"""Finds the answers of a file that its model does not judge, and the passes in which it judged none."""
+"""Finds the responses in a file that its model does not check, and detects passes that checked no response."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -18,18 +18,18 @@ _IGNORED: Final = {
     **dict.fromkeys(("queue", "unordered-queue", "stack", "priority-queue"), ("enqueue", "push")),
     "set": ("add",),
 }
-"""For each model, the operations that may answer anything."""
+"""For each model, the operations whose responses it ignores."""
 _ALWAYS_POSSIBLE: Final = frozenset(
     ("write", "put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
 )
-"""The operations that cannot be wrong if they have no answer."""
+"""Operations that are legal in any state, unless they return a value."""
 _MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register", "transactions")
 _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
-"""The answers of a lock, beside `busy`, to a client that does not get it, or does not hold it."""
+"""Responses, besides `busy`, to a client that fails to acquire a lock or does not hold it."""
 
 
 def with_ignored_answers(reading: FieldMapping, history: History, choice: CheckerChoice) -> FieldMapping:
-    """The reading with `write:<all>=ok` for each operation that has answers which the model ignores."""
+    """Add a mapping such as `write:<all>=ok` for each operation whose responses the model ignores."""
     answers = dict(reading.answers)
     for f, kind in reading.names.items():
         if kind in _ignored(choice) and _has_answers(history, kind):
@@ -38,32 +38,32 @@ def with_ignored_answers(reading: FieldMapping, history: History, choice: Checke
 
 
 def caveats_of(history: History, choice: CheckerChoice, reading: FieldMapping | None) -> list[str]:
-    """The clauses that a pass needs, because the bundled model has passed over answers that may tell of the state."""
+    """Return the caveats of a pass in which a bundled model ignored responses that may reveal the state."""
     if reading is None or not _name(choice):
         return []
-    found = []
+    caveats = []
     if refusals := sorted({*_refusals(reading)}):
-        found.append(f"these rejections were not checked: {', '.join(refusals)}")
+        caveats.append(f"these rejections were not checked: {', '.join(refusals)}")
     if changes := [f for f in reading.names if _may_answer_old_values(f, history, choice, reading)]:
         option = ",".join(f"{option_token(f)}=exchange" for f in changes)
-        found.append(
+        caveats.append(
             f"the results of {' and '.join(changes)} were not checked: if they are previous values, pass --f {option}"
         )
-    return found
+    return caveats
 
 
 def has_only_writes(history: History, choice: CheckerChoice, reading: FieldMapping | None) -> bool:
-    """Whether all answered operations are changes that a bundled model allows in any state."""
-    answered = {f for f, outcome in history.counts if outcome == "ok"}
-    if _name(choice) in ("", *_MAY_REFUSE) or not answered <= _ALWAYS_POSSIBLE:
+    """Return whether all successful operations are writes that the bundled model allows in any state."""
+    succeeded = {f for f, outcome in history.counts if outcome == "ok"}
+    if _name(choice) in ("", *_MAY_REFUSE) or not succeeded <= _ALWAYS_POSSIBLE:
         return False
     counting = reading.with_meaning(COUNT) if reading else set()
-    judged = answered.difference(_ignored(choice)) | counting
-    return not any(_has_answers(history, f) for f in judged)
+    checked = succeeded.difference(_ignored(choice)) | counting
+    return not any(_has_answers(history, f) for f in checked)
 
 
 def accepts_anything(choice: CheckerChoice) -> bool:
-    """Whether the user's model seems to allow every answer. That is no proof, so the grade stays."""
+    """Return whether the user's model seems to allow every response. This heuristic never changes the verdict."""
     if choice.model is None or not choice.model.is_own:
         return False
     from splitbrain.checkers.models import user_models
@@ -72,35 +72,38 @@ def accepts_anything(choice: CheckerChoice) -> bool:
 
 
 def _refusals(reading: FieldMapping) -> Iterator[str]:
-    """Answers such as `append → NOT_STORED`. A model allows a failure in any state, as a lock may refuse while free."""
+    """Yield unchecked rejections, such as `append → NOT_STORED`.
+
+    A model allows a failure in any state. For example, a lock may reject a client while it is free.
+    """
     from splitbrain.histories.formats.vocabulary import CONDITIONAL, MUTATING_OPS, TAKEN, known_meaning, normalize_name
 
     for f, words in (*reading.outcomes.items(), *reading.answers.items()):
         kind = reading.names.get(f)
-        for said, meaning in words.items():
+        for response, meaning in words.items():
             if kind not in MUTATING_OPS - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
                 continue
-            name = normalize_name(said)[0]
+            name = normalize_name(response)[0]
             is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in TAKEN | _NO_LOCK
-            is_of_key = name in ("notstored", "exists") or known_meaning(said.strip('"')) == "absent"
-            is_judged = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in reading.doubted)
-            if is_of_lock or (is_of_key and not is_judged):
-                yield f"{f} → {said}"
+            is_of_key = name in ("notstored", "exists") or known_meaning(response.strip('"')) == "absent"
+            is_checked = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in reading.doubted)
+            if is_of_lock or (is_of_key and not is_checked):
+                yield f"{f} → {response}"
 
 
 def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, reading: FieldMapping) -> bool:
-    """Whether a change answers something like a written value, and no reading has judged that. It may be a version."""
+    """Return whether a write's unchecked responses resemble written values. They may be previous values, or versions."""
     kind = reading.names[f]
     is_ignored = kind in ("write", "put", "delete") and kind in _ignored(choice)
     if not is_ignored or f in reading.doubted or kind in reading.with_meaning(COUNT):
         return False
     if kind == "put" and ECHO in reading.answers.get(f, ()) and reading.fields.get("output"):
         return True
-    said = listed_answers(history, kind)
-    answers = [*filter(None, said)]
-    written = listed_inputs(history, {"write", "put"}) if answers else []
-    is_code = {*said} <= {0, 1} and 1 not in written
-    return not is_code and not {*map(type, answers)}.isdisjoint(map(type, written))
+    responses = listed_answers(history, kind)
+    nonempty = [*filter(None, responses)]
+    written = listed_inputs(history, {"write", "put"}) if nonempty else []
+    is_code = {*responses} <= {0, 1} and 1 not in written
+    return not is_code and not {*map(type, nonempty)}.isdisjoint(map(type, written))
 
 
 def _ignored(choice: CheckerChoice) -> tuple[str, ...]:
@@ -112,7 +115,7 @@ def _ignored(choice: CheckerChoice) -> tuple[str, ...]:
 
 
 def _name(choice: CheckerChoice) -> str:
-    """The name of the bundled model without its first values; "" if there is none."""
+    """Return the bundled model's name without its initial values, or "" if no bundled model is used."""
     model = choice.model
     return "" if model is None or model.is_own else model.name.replace(":", " ").partition(" ")[0]
 

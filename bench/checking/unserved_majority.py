@@ -16,7 +16,7 @@ USUAL_FAILOVER: Final = 3 * SECOND
 
 @dataclass(frozen=True)
 class UnservedMajority:
-    """`servers` were connected for `length` nanoseconds, in which none of so many `operations` succeeded."""
+    """`servers` were connected for `length` nanoseconds. `operations` counts the attempts, none of which succeeded."""
 
     servers: tuple[str, ...]
     length: int

@@ -1,4 +1,4 @@
-"""Tells the writes of a history from its other operations."""
+"""Identifies the writes in a history."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -14,15 +14,15 @@ WRITES: Final = frozenset({
     "write", "put", "set", "cas", "append", "delete", "remove", "insert", "update", "add", "increment", "decrement",
     "multi_put", "swap", "transfer", "enqueue", "push", "send", "acquire", "move", "join", "leave",
 })  # fmt: skip
-"""The operations that are taken for writes where no model says which are."""
+"""The operation names that count as writes if no model identifies them."""
 READS: Final = ("r", "read", "scan")
 """The steps of a transaction that change nothing."""
 
 
 def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Checker]) -> list[Operation] | None:
-    """The operations that succeeded and changed something. None if no operation is known to be a write.
+    """Return the successful operations that changed state, or None if no operation is known to be a write.
 
-    A refusal, such as a `cas` that is answered with false, changed nothing.
+    A rejection, such as a `cas` that returns false, changes nothing.
     """
     succeeded = [each for each in operations if each.outcome == "ok"]
     for model in filter(None, map(model_in, checkers)):
@@ -41,15 +41,15 @@ def is_reading_transaction(op: Invocation) -> bool:
 
 
 def is_write(operation: Operation | Invocation) -> bool:
-    """Whether the operation is a write, judging by its name or its transaction steps."""
+    """Return whether the operation's name or transaction steps identify it as a write."""
     if operation.f == "txn" and isinstance(steps := operation.input, tuple) and are_steps(steps):
         return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
     return operation.f in WRITES
 
 
 def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
-    """The operations that the model calls reads. A model without this hint calls none so."""
-    with suppress(Exception):  # The checker reports a model that raises, and an answer that it cannot read.
+    """Return the indices of the operations for which `model.is_read` holds. A model without this hint has none."""
+    with suppress(Exception):  # The checker reports model exceptions and malformed responses.
         return {each.index for each in succeeded if each.f in model.functions and model.is_read(each)}
     return set()
 

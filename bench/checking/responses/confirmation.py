@@ -34,7 +34,7 @@ USUAL_STATUS_CODES: Final = frozenset({"0", "1", "200", "201", "404", "409"})
 MAX_STATUS_CODES: Final = 5
 """A number with more values is a version or a length."""
 SENTINELS: Final = frozenset({"0", "-1"})
-"""In place of a version, these may report a failure, as in `{"index": -1}`."""
+"""Values that may signal a failure where a version is expected, as in `{"index": -1}`."""
 
 
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
@@ -201,37 +201,37 @@ def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
 
 
 def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:
-    return [each for alike in _grouped(samples, lambda each: each.form) for each in _with_status_codes(alike)]
+    return [each for same_form in _grouped(samples, lambda each: each.form) for each in _with_status_codes(same_form)]
 
 
-def _with_status_codes(alike: Sequence[_Sample]) -> list[_Sample]:
+def _with_status_codes(samples: Sequence[_Sample]) -> list[_Sample]:
     """Split samples of one form by the numbers that may be status codes, so that `{"ok": 0}` is not `{"ok": 1}`."""
-    columns = [_codes_at(alike, position) for position in range(len(alike[0].variables))]
+    columns = [_codes_at(samples, position) for position in range(len(samples[0].variables))]
     return [
         replace(each, form=each.form._replace(codes=tuple(column[row] for column in columns)))
-        for row, each in enumerate(alike)
+        for row, each in enumerate(samples)
     ]
 
 
-def _codes_at(alike: Sequence[_Sample], position: int) -> list[str]:
+def _codes_at(samples: Sequence[_Sample], position: int) -> list[str]:
     """Return each sample's variable at this position if it may be a code, and otherwise an empty string."""
-    variables = [each.variables[position] for each in alike]
-    if _may_be_status_code(alike, position):
+    variables = [each.variables[position] for each in samples]
+    if _may_be_status_code(samples, position):
         return variables
     sentinels = SENTINELS if "0" in variables[1:] else SENTINELS - {"0"}  # A counter may start at 0.
     return [variable if variable in sentinels else "" for variable in variables]
 
 
-def _may_be_status_code(alike: Sequence[_Sample], position: int) -> bool:
+def _may_be_status_code(same_form: Sequence[_Sample], position: int) -> bool:
     """A code has few values. So has an election term, but that starts at 1, only grows, and has witnesses."""
-    values = {each.variables[position] for each in alike}
-    is_echo = all(each.variables[position] == each.exchange.value for each in alike)
+    values = {each.variables[position] for each in same_form}
+    is_echo = all(each.variables[position] == each.exchange.value for each in same_form)
     if is_echo or len(values) > MAX_STATUS_CODES or values.isdisjoint(USUAL_STATUS_CODES):
         return False
-    witnessed = {each.variables[position] for each in alike if each.is_witness}
+    witnessed = {each.variables[position] for each in same_form if each.is_witness}
     if min(values) != "1" or values != witnessed:
         return True
-    by_server = _grouped(alike, lambda each: each.exchange.server)
+    by_server = _grouped(same_form, lambda each: each.exchange.server)
     sequences = ([each.variables[position] for each in samples] for samples in by_server)
     return any(sequence != sorted(sequence) for sequence in sequences)
 

@@ -36,11 +36,11 @@ def with_responses(record: RunRecord, played: FinishedRun, verdicts: Sequence[Ve
     )
 
 
-def _only_lacks_reads(record: RunRecord, played: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
+def _only_lacks_reads(record: RunRecord, run: FinishedRun, verdicts: Sequence[Verdict]) -> bool:
     """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
     has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
-    if record.grade != "invalid" or has_other_failure or played.question is None or record.liveness.since is None:
+    if record.grade != "invalid" or has_other_failure or run.question is None or record.liveness.since is None:
         return False
-    exchange = played.question.exchange
-    is_after_faults = played.history.operations[exchange.operation].invoked >= record.liveness.since
+    exchange = run.question.exchange
+    is_after_faults = run.history.operations[exchange.operation].invoked >= record.liveness.since
     return exchange.meaning == "unrecognized" and is_after_faults

@@ -22,7 +22,7 @@ WILDCARDS: Final = {"{key}": r"\w+", "{value}": r"\w+", COUNTER: "[1-9][0-9]*"}
 
 
 def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
-    """Return the pattern as Python source. `exchanges` are all those of the run."""
+    """Return the pattern as Python source. `exchanges` covers the whole run."""
     if not exchange.text:
         return '""'
     form, _ = form_of(exchange)
@@ -36,10 +36,10 @@ def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
     return f"re.compile({quoted(f'^{source}$')})"
 
 
-def _generalized(exchange: Exchange, alike: Sequence[Exchange]) -> list[str]:
+def _generalized(exchange: Exchange, same_form: Sequence[Exchange]) -> list[str]:
     """Split the response, and replace the words that vary between responses of its form with placeholders."""
     parts = _split(exchange)
-    rows = {each: row for each in alike if len(row := _split(each)) == len(parts)}
+    rows = {each: row for each in same_form if len(row := _split(each)) == len(parts)}
     for position, part in enumerate(parts):
         column = {each: row[position] for each, row in rows.items()}
         if part == exchange.key:
