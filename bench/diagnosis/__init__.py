@@ -1,1 +1,1 @@
-"""Finds out why a run failed, by running it again."""
+"""Diagnoses a failed run by rerunning it."""

@@ -1,4 +1,4 @@
-"""Repeats a failed run with other faults or other delays, to see whether it still fails."""
+"""Reruns a failed run with different faults or delays, to see whether it still fails."""
 
 from collections.abc import Callable, Collection, Sequence
 from time import monotonic
@@ -18,24 +18,28 @@ from ..runner.preparation import PreparedRun
 from .rerun import Noise, varied
 
 DRAWS: Final = 16
-"""With how much different noise a run is tried."""
+"""The number of reruns in a sample, each with a different `Noise` seed."""
 
 NEARLY_ALL: Final = 15
-"""In how many draws a run has to fail to be called lost."""
+"""A failure counts as inevitable if at least this many reruns of a sample fail."""
 
 AFTER: Final = 100_000_000
-"""For how long after the violation a run goes on, in nanoseconds: all may come a little later in it."""
+"""How long a rerun continues past the original violation, in nanoseconds, because its events may come later."""
 
 SECONDS: Final = 10.0
-"""How long the judgement of one such run may take."""
+"""The time limit for checking one rerun."""
 
 
 class Counterfactuals:
-    """Repeats a run up to a little after what is told of it happened.
+    """Runs variants of a failed run until shortly after its violation.
 
-    `verdicts` are those that were invalid, `keys` the keys that they are about, all if there are none. `told` is from
-    when to when the story goes (nanoseconds), `culprit` the operation with the wrong answer, if one is known. `wait` is
-    called before each run, and may raise to end it all. `until` is when time is over, by the monotonic clock.
+    Args:
+        verdicts: The invalid verdicts of the original run.
+        keys: The keys to check. If it is empty, all keys are checked.
+        told: The times of the first and last key events, in nanoseconds.
+        culprit: The operation with the incorrect response, if known.
+        until: The deadline on the monotonic clock.
+        wait: Called before each rerun. It may raise to abort.
     """
 
     def __init__(
@@ -59,7 +63,7 @@ class Counterfactuals:
         self._wait = wait
 
     def fails(self, faults: Sequence[Fault], noise: Noise | None = None) -> bool:
-        """Whether the run goes wrong in the same way."""
+        """Return whether a rerun with these faults and this noise has the same failure."""
         self._wait()
         events, summary = varied(self._prepared, faults, noise, self._last + AFTER)
         if not self._wrong:
@@ -73,7 +77,7 @@ class Counterfactuals:
         return any(next(stages(checker, history, budget)).validity is Validity.INVALID for checker in checkers)
 
     def at_least(self, most: int, faults: Sequence[Fault], since: int) -> bool:
-        """Whether so many of the runs fail in which chance decides anew from a time on."""
+        """Return whether at least `most` of `DRAWS` reruns fail when their randomness is reseeded at time `since`."""
         failed = 0
         for draw in range(DRAWS):
             failed += self.fails(faults, Noise(since, draw + 1))
@@ -82,7 +86,9 @@ class Counterfactuals:
         return failed >= most
 
     def takes(self, effect: Effect) -> bool | None:
-        """Whether a run takes a fault to fail. None if only this very run does: with other noise it fails seldom."""
+        """Return whether the failure requires a fault. Return None if this exact run does, but reseeded runs rarely
+        fail.
+        """
         faults, since = self._prepared.plan.faults, max(effect.started or 0, self._first)
         without = tuple(fault for fault in faults if fault.unit != effect.unit)
         half = DRAWS // 2
@@ -93,9 +99,9 @@ class Counterfactuals:
         return False if self.fails(without) else None
 
     def lost_since(self, moments: Sequence[int]) -> int | None:
-        """The first of these moments after which nearly every run fails.
+        """Bisect for the first of these times after which nearly every reseeded rerun fails.
 
-        None if chance decides up to the last one, or if nearly every run fails from its start.
+        Return None if there is no such time, or if nearly every rerun fails even when reseeded from the start.
         """
         first, end = 0, len(moments)
         while first < end:
@@ -110,7 +116,7 @@ class Counterfactuals:
 
 
 def _answers_again(history: History, culprit: Operation) -> bool:
-    """Whether the same operation has got the same answer."""
+    """Return whether the same operation got the same response."""
     return any(
         (each.index, each.f, each.key, each.output) == (culprit.index, culprit.f, culprit.key, culprit.output)
         for each in history.operations
@@ -118,7 +124,7 @@ def _answers_again(history: History, culprit: Operation) -> bool:
 
 
 def _about(events: Sequence[Event], keys: Collection[Value]) -> Sequence[Event]:
-    """The operations on these keys; all where there are none."""
+    """Drop the events of operations on other keys. If `keys` is empty, keep all events."""
     chosen = {each.operation for each in events if isinstance(each, Invocation) and each.key in keys}
     return [
         each for each in events if not keys or not isinstance(each, Invocation | Completion) or each.operation in chosen

@@ -28,14 +28,14 @@ UNSEEDED: Final = (
 
 @dataclass(frozen=True)
 class RunObservation:
-    """What happened in a run. `calls` is the packed log of a traced run."""
+    """The parts of a run that are compared. `calls` is the packed system call log of a traced run."""
 
     operations: Sequence[Operation]
     calls: bytes = b""
 
     @classmethod
     def stored(cls, directory: Path) -> "RunObservation":
-        """As much as can be read of a run directory."""
+        """Load from a run directory, skipping unreadable files."""
         operations: Sequence[Operation] = ()
         calls = b""
         with suppress(SplitbrainError):
@@ -46,20 +46,20 @@ class RunObservation:
 
 
 def divergence(first: RunObservation, second: RunObservation, changes: Sequence[str] = ()) -> list[str]:
-    """Sentences on how the second run differs. `changes` are those that are known of the code and the machine."""
-    found = [_first_operation(first.operations, second.operations)]
+    """Describe how the second run differs. `changes` lists known changes to the code and the machine."""
+    sentences = [_first_operation(first.operations, second.operations)]
     before, now = CallLog.of(first.calls), CallLog.of(second.calls)
     if before is not None and now is not None:
-        found.append(_first_call(before, now))
+        sentences.append(_first_call(before, now))
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
     causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
     if causes:
-        found.append(f"Not deterministic: {'; '.join(causes)}.")
+        sentences.append(f"Not deterministic: {'; '.join(causes)}.")
     if changes:
-        found.append(f"Changed since the recording: {'; '.join(changes)}.")
+        sentences.append(f"Changed since the recording: {'; '.join(changes)}.")
     elif now is not None and not causes:
-        found.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
-    return [printable(sentence) for sentence in found if sentence]
+        sentences.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
+    return [printable(sentence) for sentence in sentences if sentence]
 
 
 def _first_pair(first: Iterable[T], second: Iterable[T]) -> tuple[T | None, T | None] | None:
@@ -100,12 +100,12 @@ def _call(call: Call | None) -> str:
 
 
 def _seconds(nanoseconds: int) -> str:
-    """With as many digits as it takes, because the first difference is often tiny."""
+    """Format a time at full precision, because the first difference is often tiny."""
     return f"{nanoseconds / SECOND:.9f}".rstrip("0").rstrip(".") + " s"
 
 
 def _changed_files(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
-    """A phrase on the files that both runs read, with other contents. A file that was only moved has not changed."""
+    """Describe the files that both runs read, but with different contents. Ignore files that only moved."""
     old = {(PurePosixPath(path).name, digest) for path, digest in before.items()}
     new = {(PurePosixPath(path).name, digest) for path, digest in now.items()}
     replaced = {name for name, _ in old - new}

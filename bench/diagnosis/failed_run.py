@@ -37,17 +37,17 @@ class FailedRun:
 
     @cached_property
     def judged(self) -> CheckedRun:
-        world, history = self.played.world, self.played.history.with_source(began=self.record.started_at)
-        servers = world.servers and replace(world.servers, events=world.events)
+        runtime, history = self.played.world, self.played.history.with_source(began=self.record.started_at)
+        servers = runtime.servers and replace(runtime.servers, events=runtime.events)
         return CheckedRun(self.record, history, self.verdicts, servers)
 
     def explained(self, execution: Execution | None = None) -> Explained:
-        played = self.played
+        run = self.played
         blamed, suffice = faults_at_place(self.record.effects, self.blamed)
         faults = injected_faults(
-            played.history,
-            played.effects,
-            power_failures={effect.unit: time for effect, time in played.power_failures},
+            run.history,
+            run.effects,
+            power_failures={effect.unit: time for effect, time in run.power_failures},
             blamed=[effect.unit for effect in blamed if suffice],
         )
         observed = ExternalTimeline(
@@ -56,13 +56,13 @@ class FailedRun:
             self._traffic,
             self.groups,
             self.minimal,
-            is_scripted=bool(played.summary.changes),
+            is_scripted=bool(run.summary.changes),
             messages=self._messages,
             execution=execution or Execution(),
         )
         return trace_of_programs(
             observed,
-            {unit.fault.unit: unit.grudge for unit in played.summary.units},
+            {unit.fault.unit: unit.grudge for unit in run.summary.units},
             is_application=self.is_application,
         )
 

@@ -1,4 +1,4 @@
-"""The happens-before relation of a simulated run, as a graph of networkx. No run loads this module by itself."""
+"""Builds the happens-before relation of a simulated run as a networkx graph. This module is loaded only on request."""
 
 from collections.abc import Iterable
 
@@ -26,13 +26,13 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
         raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
     prepared = prepare(test, plan)
     watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
-    world, _ = observed(prepared, watch, lambda: None, windows=())
-    if world.record().trace.hash != record.event_log:
+    runtime, _ = observed(prepared, watch, lambda: None, windows=())
+    if runtime.record().trace.hash != record.event_log:
         raise ContractError(
             f"happens_before() reruns the test, and the rerun of {test.system} differed: "
             "`splitbrain replay` of a saved run shows where"
         )
-    return _graph(world.observed.steps)
+    return _graph(runtime.observed.steps)
 
 
 def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":

@@ -25,13 +25,13 @@ class OutOfTimeError(Exception):
 
 
 def suspected_period(trace: Trace) -> tuple[int, int]:
-    """The times of the first and the last of the best key events, apart from faults."""
+    """Return the times of the first and last important key events, not counting faults."""
     times = [event.time for event in _best(trace) if event.fault is None or event.id == trace.failure]
     return times[0], times[-1]
 
 
 def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Counterfactuals) -> Trace:
-    """Reruns without each of the last faults among the best key events."""
+    """Rerun without each of the last faults among the important key events, and add the results to the trace."""
     units = {event.fault for event in _best(trace)}
     suspects = sorted((each for each in effects if each.unit in units), key=lambda each: each.started or 0)
     results: list[tuple[Effect, bool | None]] = []
@@ -39,13 +39,13 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Counterfa
         for effect in suspects[-MOST_TRIED:]:
             is_required = trials.takes(effect)
             results.append((effect, is_required))
-    if spared := [effect for effect, is_required in results if is_required is False]:
-        trace = with_ranked_faults(trace, [each.unit for each in spared], KeyEventReason("fault", CONTEXT))
+    if unnecessary := [effect for effect, is_required in results if is_required is False]:
+        trace = with_ranked_faults(trace, [each.unit for each in unnecessary], KeyEventReason("fault", CONTEXT))
     for result, label in ((True, "Required faults"), (None, "Contributing faults")):
         if required := [effect for effect, is_required in results if is_required is result]:
             trace = with_required_faults(trace, required, label)
-    if spared:
-        trace = with_field(trace, faults_field(spared, trace.origin, "Also fails without"))
+    if unnecessary:
+        trace = with_field(trace, faults_field(unnecessary, trace.origin, "Also fails without"))
     end = max((event.time for event in _best(trace)), default=0)
     untested = sum(each.started is not None and each.started <= end for each in effects) - len(results)
     if results and untested > 0:
@@ -54,7 +54,7 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Counterfa
 
 
 def with_point_of_no_return(trace: Trace, trials: Counterfactuals) -> Trace:
-    """Finds the first of the best key events after which nearly every rerun fails, whatever the message delays."""
+    """Mark the first important key event after which nearly every rerun fails, regardless of message delays."""
     *earlier, last = _best(trace)
     events = {event.time: event for event in earlier if event.time < last.time}
     try:

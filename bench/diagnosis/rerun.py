@@ -1,4 +1,4 @@
-"""Repeats a simulated run, with all steps recorded or with other faults and delays, to find the cause of a failure."""
+"""Reruns a simulated run for diagnosis, either with every step recorded or with different faults and delays."""
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing, suppress
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Noise:
-    """From a time on (nanoseconds), chance decides anew: how long messages and syncs take, and what nodes draw."""
+    """Reseeds message delays, sync times and the nodes' random numbers at time `since` (nanoseconds)."""
 
     since: int
     seed: int
@@ -43,68 +43,68 @@ def observed(
     windows: Sequence[tuple[float, float]] = ((0, inf),),
     ended: Callable[[InspectedRuntime], None] = lambda _: None,
 ) -> tuple[InspectedRuntime, RunnerSummary]:
-    """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it.
+    """Replay the run with every step recorded. `waited` is called periodically, and may raise to abort.
 
-    State changes are recorded only within the `windows` of time (nanoseconds). `ended` sees the nodes in the end.
+    State changes are recorded only within the time `windows` (nanoseconds). `ended` can inspect the nodes at the end.
     """
-    with closing(EventRecorder(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
-        world.observe_states(windows, waited)
+    with closing(EventRecorder(None, watch)) as events, own_loop(), _world(prepared, observed=True) as runtime:
+        runtime.observe_states(windows, waited)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
-        if drive(runner, world, watch, lambda _: waited(), prepared).interrupted:
-            raise KeyboardInterrupt  # which alone ends a simulation early
-        ended(world)
-        return world, runner.summary
+        if drive(runner, runtime, watch, lambda _: waited(), prepared).interrupted:
+            raise KeyboardInterrupt  # Only Ctrl-C interrupts a simulation.
+        ended(runtime)
+        return runtime, runner.summary
 
 
 def repeat_differences(prepared: PreparedRun, played: FinishedRun) -> list[str]:
-    """Repeat a run in a world that cannot be inspected. Returns sentences on how the repeat differs, if it does."""
+    """Replay a run whose mode cannot be inspected, and describe any differences from the original."""
     observed_first = RunObservation(
         played.history.operations, played.world.trace.calls()
     )  # The repeat may change its files.
     try:
-        seen, events = replayed(prepared)
+        replay, events = replayed(prepared)
     except ContractError as error:
         return [f"The rerun ended with an error: {error}"]
-    if seen.trace.hash == played.world.trace.hash:
+    if replay.trace.hash == played.world.trace.hash:
         return []
-    history = History.from_events(narrowed(events, seen.spans))
-    return divergence(observed_first, RunObservation(history.operations, seen.trace.calls()))
+    history = History.from_events(narrowed(events, replay.spans))
+    return divergence(observed_first, RunObservation(history.operations, replay.trace.calls()))
 
 
 def replayed(prepared: PreparedRun, lines: "LineRecording | None" = None) -> tuple[RuntimeRecord, Sequence[Event]]:
     """Replay a run of external programs, optionally recording their source lines."""
     test, watch = prepared.test, watch_of(prepared, has_monitors=False)
-    setting = RuntimeConfig(test, prepared.system, prepared.deployment, plan=prepared.plan)
+    config = RuntimeConfig(test, prepared.system, prepared.deployment, plan=prepared.plan)
     if lines is not None:
-        setting = replace(setting, trace=True, line_recorder=lines.recorder)
-    with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
+        config = replace(config, trace=True, line_recorder=lines.recorder)
+    with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(config) as runtime:
         runner = Runner(test, prepared.system, prepared.workload, prepared.plan, events)
-        if drive(runner, world, watch, None, prepared).interrupted:
+        if drive(runner, runtime, watch, None, prepared).interrupted:
             raise KeyboardInterrupt
-    return world.record(), events.events
+    return runtime.record(), events.events
 
 
 def varied(
     prepared: PreparedRun, faults: Sequence[Fault], noise: Noise | None, until: int
 ) -> tuple[Sequence[Event], RunnerSummary]:
-    """What happens up to a time (nanoseconds) with these faults and this noise."""
-    with closing(EventRecorder(None, None)) as events, own_loop(), _world(prepared, observed=False) as world:
+    """Rerun with these faults and this noise up to time `until` (nanoseconds). Return the events and the summary."""
+    with closing(EventRecorder(None, None)) as events, own_loop(), _world(prepared, observed=False) as runtime:
         plan = structs.replace(prepared.plan, faults=tuple(faults))
         runner = Runner(prepared.test, prepared.system, prepared.workload, plan, events)
 
         def goes_on_at(time: int) -> bool:
-            ending = drive(runner, world, None, None, prepared, until=time)
+            ending = drive(runner, runtime, None, None, prepared, until=time)
             if ending.interrupted:
                 raise KeyboardInterrupt
             return ending.can_go_on
 
-        with suppress(ContractError):  # It crashes at once, and nothing has happened that counts.
+        with suppress(ContractError):  # The system crashed immediately, before any relevant event.
             if noise is None or noise.since >= until:
                 goes_on_at(until)
             elif goes_on_at(noise.since):
-                world.redraw(noise.seed)
+                runtime.redraw(noise.seed)
                 goes_on_at(until)
-    findings = (*runner.summary.findings, *(world.record().findings if world.has_broken_assertion else ()))
+    findings = (*runner.summary.findings, *(runtime.record().findings if runtime.has_broken_assertion else ()))
     return events.events, replace(runner.summary, findings=findings)
 
 

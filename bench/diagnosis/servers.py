@@ -1,4 +1,4 @@
-"""Finds which server answered each operation of a simulated run, and which roles the servers had."""
+"""Determines which server handled each operation of a simulated run, and which roles the servers had."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -15,12 +15,12 @@ from splitbrain.reports.traffic.transfer import Transfer
 def servers_of(
     names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step], noticed: Sequence[RoleSpan]
 ) -> ServerRecord:
-    """`events` are the lines of `messages.jsonl`.
+    """Build the server record from `events`, the lines of `messages.jsonl`.
 
-    The roles are exact if the run was observed and has `steps`. Otherwise they are those that the world `noticed`.
+    Roles are exact if the run has recorded `steps`. Otherwise they come from the spans that the mode `noticed`.
     """
     senders: dict[str, str] = {}
-    asked: dict[int, str] = {}
+    server_by_operation: dict[int, str] = {}
     kills: list[tuple[str, int]] = []
     for event in events:
         if event["kind"] in HANDLED:
@@ -28,23 +28,23 @@ def servers_of(
         elif event["kind"] == "kill":
             kills.append((event["dst"], event["time"]))
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
-            asked[event["fields"][0]] = senders[event["dst"]]
+            server_by_operation[event["fields"][0]] = senders[event["dst"]]
     reported = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
     roles = role_spans(reported, steps[-1].time) if steps else tuple(_until_killed(span, kills) for span in noticed)
-    return ServerRecord(names=tuple(names), asked=asked, roles=roles, logs=())
+    return ServerRecord(names=tuple(names), asked=server_by_operation, roles=roles, logs=())
 
 
 def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[Transfer]) -> ServerRecord:
-    """The record with the servers that the connections show, for operations whose adapter has not named one."""
+    """Infer the server from the recorded connections for each operation whose adapter did not name one."""
     unknown = [each for each in history.operations if each.index not in servers.asked]
     if not unknown:
         return servers
     contacts = Contacts(servers.names, transfers)
-    found = {each.index: server for each in unknown if (server := contacts.server_of(each))}
-    return replace(servers, asked=dict(sorted((servers.asked | found).items())))
+    inferred = {each.index: server for each in unknown if (server := contacts.server_of(each))}
+    return replace(servers, asked=dict(sorted((servers.asked | inferred).items())))
 
 
 def _until_killed(span: RoleSpan, kills: Iterable[tuple[str, int]]) -> RoleSpan:
-    """The world may notice late that a killed server has lost its role."""
+    """End the span at the server's first kill within it, because the mode may notice the lost role late."""
     during = (time for server, time in kills if server == span.server and span.start <= time < span.end)
     return replace(span, end=min(during, default=span.end))

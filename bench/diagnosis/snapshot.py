@@ -1,4 +1,4 @@
-"""Repeats a run of simulated servers up to a time, and keeps their files and a core file of each process."""
+"""Replays a run of simulated servers up to a given time, and saves their files and a core file of each process."""
 
 import os
 import shutil
@@ -26,7 +26,7 @@ from ..storage.run_directory import CAPTURE, DATA, LOGS, wrap_os_errors
 
 CORES: Final = "cores"
 PATIENCE: Final = 300
-"""Seconds that gdb has for one core file."""
+"""The time limit for gdb to write one core file, in seconds."""
 
 
 @dataclass(frozen=True)
@@ -65,34 +65,34 @@ def take_snapshot(
         (folder / CORES).mkdir()
     watch = LiveChecker(prepared.workload.checkers, False) if test.stop_on_violation else None
     capture = folder / CAPTURE if pcap else None
-    setting = RuntimeConfig(
+    config = RuntimeConfig(
         test, prepared.system, prepared.deployment, folder / LOGS, capture, folder / DATA, plan=prepared.plan
     )
     try:
-        with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
-            runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), world.now
-            ending = drive(runner, world, watch, progress, prepared, until=began + time)
+        with closing(EventRecorder(None, watch)) as events, own_loop(), prepared.kind.open(config) as runtime:
+            runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), runtime.now
+            ending = drive(runner, runtime, watch, progress, prepared, until=began + time)
             if not ending.can_go_on:
                 last = TimeFormat(began).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
                 end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
                 raise UsageError(f"--stop-at: {end}")
-            stopped, processes = world.now - began, cast(TracedWorld, world).release()
-            progress(Progress("writing core files", world.now, runner.operations))
-            made = [each for name, ids in processes.items() for each in _cores(name, ids, folder / CORES)]
+            stopped, processes = runtime.now - began, cast(TracedWorld, runtime).release()
+            progress(Progress("writing core files", runtime.now, runner.operations))
+            cores_or_warnings = [each for name, ids in processes.items() for each in _cores(name, ids, folder / CORES)]
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
         raise
     return Snapshot(
         stopped,
-        History.from_events(narrowed(events.events, world.record().spans)),
-        [each for each in made if isinstance(each, Core)],
+        History.from_events(narrowed(events.events, runtime.record().spans)),
+        [each for each in cores_or_warnings if isinstance(each, Core)],
         [name for name, ids in processes.items() if not ids],
-        [*dict.fromkeys(each for each in made if isinstance(each, str))],
+        [*dict.fromkeys(each for each in cores_or_warnings if isinstance(each, str))],
     )
 
 
 def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> Iterator[Core | str]:
-    """For each of a server's stopped processes its core file, or a sentence on why it has none."""
+    """Yield the core file of each stopped process of a server, or a warning if it could not be written."""
     if shutil.which("gdb") is None:
         yield "no core files were written, because gdb is not installed: install it, and replay again"
         return
@@ -108,5 +108,7 @@ def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> It
         except (OSError, subprocess.TimeoutExpired) as error:
             yield f"{path.name} is missing: {error}"
             continue
-        said = " ".join(done.stderr.decode(errors="replace").strip().splitlines()[-2:])
-        yield (Core(server, program, path) if not done.returncode else f"{path.name} is missing: gdb failed: {said}")
+        error_text = " ".join(done.stderr.decode(errors="replace").strip().splitlines()[-2:])
+        yield (
+            Core(server, program, path) if not done.returncode else f"{path.name} is missing: gdb failed: {error_text}"
+        )

@@ -59,7 +59,7 @@ DIFFERED: Final = "messages and state, because a rerun differed. `splitbrain rep
 
 
 class TraceRerun:
-    """The reruns of one failed run with so many `events`, for at most `seconds`: None for as long as it takes."""
+    """Reruns one failed run to trace it. `events` is its event count, and `seconds` an optional wall-clock limit."""
 
     def __init__(self, prepared: PreparedRun, run: CheckedRun, seconds: float | None, events: int = 0) -> None:
         self._prepared = prepared
@@ -68,8 +68,8 @@ class TraceRerun:
         self._events = events
         platform = prepared.deployment.platform
         self._is_service = isinstance(platform, Programs)
-        patience = inf if platform is None or self._is_service else PATIENCE
-        self._until = monotonic() + min(inf if seconds is None else seconds, patience)
+        max_seconds = inf if platform is None or self._is_service else PATIENCE
+        self._until = monotonic() + min(inf if seconds is None else seconds, max_seconds)
         self._most = process_time() + SECONDS
         self._final_states: tuple[FinalState, ...] = ()
         self.steps: tuple[Step, ...] = ()
@@ -78,10 +78,10 @@ class TraceRerun:
         """Whether the rerun was equal to the run; None until one has ended."""
 
     def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace:
-        """The trace of the run. Without an equal rerun, it has only the operations and the faults.
+        """Build the trace. Without an identical rerun, it has only the operations and the faults.
 
-        With `tried`, the run is rerun without each fault among the best key events, to find out whether it is required.
-        `minimal` says that shrinking has shown all faults to be required.
+        With `tried`, further reruns look for the required faults and the point of no return. `minimal` means that
+        shrinking has already shown all faults to be required.
         """
         recording, record = self._observe(), self._run.record
         if recording is None:
@@ -96,10 +96,12 @@ class TraceRerun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
             trace = with_required_faults(trace, absences[-1:], "Last fault before the stall")
-        trials = self._trials(trace) if tried else None
-        if trials is None:
+        counterfactuals = self._trials(trace) if tried else None
+        if counterfactuals is None:
             return trace
-        return with_point_of_no_return(trace if minimal else with_tried_faults(trace, record.effects, trials), trials)
+        return with_point_of_no_return(
+            trace if minimal else with_tried_faults(trace, record.effects, counterfactuals), counterfactuals
+        )
 
     def _observe(self) -> RecordedSteps | None:
         prepared = self._prepared
@@ -110,12 +112,12 @@ class TraceRerun:
             stops = prepared.test.stop_on_violation
             watch = LiveChecker(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
             try:
-                world, _ = observed(prepared, watch, self._wait, self._windows(watched), self._look_at_the_end)
+                runtime, _ = observed(prepared, watch, self._wait, self._windows(watched), self._look_at_the_end)
             except OutOfTimeError:
                 self._most = process_time() + SECONDS / 2
                 continue
-            self.equal = world.record().trace.hash == self._run.record.event_log
-            return world.observed if self.equal else None
+            self.equal = runtime.record().trace.hash == self._run.record.event_log
+            return runtime.observed if self.equal else None
         return None
 
     def _windows(self, watched: int) -> Sequence[tuple[float, float]]:
@@ -124,12 +126,12 @@ class TraceRerun:
             return [(0, inf)]
         return _windows(self._focus, self._run.record.ended_at * watched / self._events if self._events else inf)
 
-    def _look_at_the_end(self, world: InspectedRuntime) -> None:
+    def _look_at_the_end(self, runtime: InspectedRuntime) -> None:
         if self._focus.stalled_since is not None:
-            self._final_states = world.last_states()
+            self._final_states = runtime.last_states()
 
     def _selected(self, recording: RecordedSteps) -> Trace:
-        """The trace with its key events, and with what its events alone show."""
+        """Build the trace with its key events, and with the conclusions that need no further reruns."""
         deployment, focus = self._prepared.deployment, self._focus
         groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
         index = Index(trace_of_steps(recording, self._run, groups))
