@@ -1,23 +1,23 @@
-"""The run directory: everything about one run, in files.
+"""Writes, finds and reads run directories, which contain all files of one run.
 
-runs/latest                     a link to the run that ended last; without links, a file with `run: PATH`
+runs/latest                     a link to the last finished run; without symlinks, a file with `run: PATH`
 runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and so on
-    test.json                   the test, and the code that ran it
-    plan.json                   the plan, which `replay` follows
-    history.jsonl               what happened, written while it happens
-    faults.jsonl                the faults that the run came to, with their targets and effects
-    messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
+    test.json                   the test and the provenance of its code
+    plan.json                   the fault schedule, which `replay` follows
+    history.jsonl               the history, written during the run
+    faults.jsonl                the faults that the run reached, with their targets and effects
+    messages.jsonl              every simulation event; messages.jsonl.gz if there are more than 100,000
     calls.gz                    the system calls of traced programs, which `replay` compares
-    servers.json                the server of each operation, roles over time, log lines with times
-    nodes/<node>.log            what nodes logged
-    data/<node>/                what a program had in its directory in the end, where it was asked for
-    network.pcap                the packets that arrived, where they were asked for
+    servers.json                the server of each operation, roles over time, timestamped log lines
+    nodes/<node>.log            the node's log
+    data/<node>/                the final contents of a program's directory, if requested
+    network.pcap                the delivered packets, if requested
     results.json                the verdicts
-    smallest/                   the run directory of the smallest run that fails in the same way
-    shrinking.json              how far shrinking has come
-    cost.json                   the CPU time of a failed run of real servers
-    others/<run id>/            repeats of the run that have failed in another way
-    report.html                 all of it to look at
+    smallest/                   the run directory of the smallest run with the same failure
+    shrinking.json              the shrinking checkpoint
+    cost.json                   the CPU time of a failed run of external programs
+    others/<run id>/            reruns that had a different failure
+    report.html                 the viewer
 """
 
 import os
@@ -62,7 +62,7 @@ PLAN_FORMAT = 1
 
 
 class StoredTest(msgspec.Struct, frozen=True, kw_only=True):
-    """What `test.json` holds."""
+    """The content of `test.json`."""
 
     test: Test
     provenance: Provenance
@@ -84,29 +84,29 @@ class Results(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Cost(msgspec.Struct, frozen=True):
-    """The content of `cost.json`. It differs between equal runs, so it is no part of their results."""
+    """The content of `cost.json`. It varies between identical runs, so it is stored apart from their results."""
 
     cpu_seconds: float
     format: int = 1
 
 
 class _Format(msgspec.Struct):
-    """The first field of `plan.json`. The others are those of `Plan`."""
+    """The first field of `plan.json`. The other fields belong to `Plan`."""
 
     format: int
 
 
 class _Planned(msgspec.Struct):
-    """What a line of `faults.jsonl` holds, but for what came of the fault."""
+    """A line of `faults.jsonl`, without the fault's outcome."""
 
     fault: Fault
 
 
 class RunDirectory:
-    """A run directory that is being written: the one that is named, or `<name>-2`, … where there is a run already.
+    """A run directory that is being written. If the path already has a run, `<name>-2` is used, and so on.
 
-    No run is ever removed, and of benches that run at once each has its own. Every method raises RunDirectoryError, in
-    one line, if the file system does not let it.
+    Existing runs are never removed, and concurrent processes get separate directories. A failed write raises
+    RunDirectoryError with a one-line message.
     """
 
     def __init__(self, wanted: Path, recorded: StoredTest, plan: Plan) -> None:
@@ -125,76 +125,77 @@ class RunDirectory:
         self.write(TEST, _stored(recorded))
 
     def write(self, name: str, text: str) -> None:
-        """Write a file of text. Half a surrogate pair is written as an escape."""
+        """Write a text file, escaping lone surrogates."""
         self.write_bytes(name, [text.encode("utf-8", "backslashreplace")])
 
     def write_bytes(self, name: str, pieces: Iterable[bytes]) -> None:
-        """Write a file piece by piece, whole or not at all; the folder in its name is created."""
+        """Write a file atomically from its pieces, creating its parent folder if necessary."""
         path = self.path / name
         with wrap_os_errors(path):
             path.parent.mkdir(exist_ok=True)
             output_file.write(path, pieces)
 
     def write_json(self, name: str, value: object) -> None:
-        """Write a value as indented JSON, in an order that never varies."""
+        """Write a value as indented JSON in a deterministic order."""
         self.write(name, _json(value))
 
     def write_lines(self, name: str, rows: Iterable[object]) -> None:
-        """Write JSON Lines, one for each row; of a row that holds what has no encoding, a string that describes it."""
+        """Write JSON Lines. A row that cannot be encoded becomes a string that describes it."""
         self.write_bytes(name, map(as_line, rows))
 
     def logs(self) -> Path:
-        """The directory for what nodes log, for worlds that write it themselves."""
+        """Create and return the log directory, for modes that write node logs themselves."""
         with wrap_os_errors(self.path / LOGS):
             (self.path / LOGS).mkdir(exist_ok=True)
         return self.path / LOGS
 
     def write_logs(self, logs: Mapping[str, Iterable[str]]) -> None:
-        """Write what each node logged, if it did: lines that cannot steer a terminal."""
+        """Write each nonempty node log, escaping terminal control characters."""
         for node, lines in logs.items():
             text = "".join(f"{printable(line)}\n" for text in lines for line in text.split("\n"))
             if text:
                 self.write(f"{LOGS}/{quote(node, safe='')}.log", text)  # a node may be called dc1/s1
 
     def has_events(self) -> bool:
-        """Whether anything was recorded in it."""
+        """Whether the history file has more than its header."""
         try:
             return (self.path / HISTORY).stat().st_size > len(to_header())
         except OSError:
             return False
 
     def remove_if_empty(self) -> None:
-        """Remove it if nothing has happened in it, and there are no logs, which say why."""
+        """Remove the directory if it has no events and no further files, such as logs that would explain why."""
         with suppress(OSError):
             files = {path.name for path in self.path.rglob("*") if path.is_file()}
             if files == {TEST, PLAN, HISTORY} and not self.has_events():
                 shutil.rmtree(self.path)
 
     def merge(self) -> None:
-        """Take the place of the run before it, if the results are the same to the byte: in virtual time it was the very
-        same run then. Nothing is removed but what is replaced by its equal."""
-        before = self._before
-        if before is None or _read(before / RESULTS) != (results := _read(self.path / RESULTS)) or results is None:
+        """Merge this directory into the previous run's, if their results are byte-identical.
+
+        In virtual time, they are then the same run. Files are only replaced by their counterparts.
+        """
+        previous = self._before
+        if previous is None or _read(previous / RESULTS) != (results := _read(self.path / RESULTS)) or results is None:
             return
         if (self.path / DATA).exists():  # The files of servers have links, modes and empty folders, and stay in place.
             return
         with suppress(OSError):  # both are kept, then
             files = [path for path in self.path.rglob("*") if path.is_file()]
             for path in files:
-                twin = before / path.relative_to(self.path)
-                twin.parent.mkdir(parents=True, exist_ok=True)
-                path.replace(twin)
+                destination = previous / path.relative_to(self.path)
+                destination.parent.mkdir(parents=True, exist_ok=True)
+                path.replace(destination)
             shutil.rmtree(self.path)
-            self.path = before
+            self.path = previous
 
 
 def run_path(runs: Path, campaign: str, test: Test) -> Path:
-    """Where a test's run directory belongs."""
     return runs / campaign / run_id(test)
 
 
 def link_latest(runs: Path, directory: Path | None) -> None:
-    """Point `runs/latest` at the run, if it was kept. Without symbolic links it is a file with the run's path."""
+    """Point `runs/latest` at the run, if it was saved. Without symbolic links, write a file with the run's path."""
     link, fresh = runs / LATEST, runs / f".latest.{os.getpid()}"
     if directory is not None and not link.is_symlink() and (link / TEST).is_file():
         _move_aside(link)
@@ -223,9 +224,9 @@ def permanent_path(directory: Path, runs: Path) -> Path:
 
 def _move_aside(copy: Path) -> Path | None:
     """CI artifacts follow links, so `latest` arrives as a copy of a run. It may be the only copy, and is kept."""
-    places = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
+    candidates = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
     with suppress(OSError):
-        free = next(each for each in places if not each.exists())
+        free = next(each for each in candidates if not each.exists())
         os.renames(copy, free)
         return free
     return None
@@ -253,10 +254,7 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
 
 
 def _with_planner(stored: bytes) -> StoredTest:
-    """The content of a `test.json`.
-
-    A test without a planner was drawn by the first, and one without a date had a seeded one.
-    """
+    """Decode `test.json`. In older files, a missing planner means version 1, and a missing date means a seeded date."""
     recorded = msgspec.json.decode(stored, type=StoredTest)
     named = msgspec.json.decode(stored)["test"]
     former = {name: value for name, value in (("planner", 1), ("date", SEEDED)) if name not in named}
@@ -264,24 +262,24 @@ def _with_planner(stored: bytes) -> StoredTest:
 
 
 def unknown_fields(directory: Path, recorded: StoredTest) -> tuple[str, ...]:
-    """The fields of its `test.json` that this version does not know, and leaves out: `test.speed`."""
+    """Return the fields of `test.json` that this version does not know and ignores, such as `test.speed`."""
     return tuple(_unknown(msgspec.json.decode((directory / TEST).read_bytes()), msgspec.to_builtins(recorded)))
 
 
-def _unknown(found: object, known: object) -> Iterator[str]:
-    if isinstance(found, dict) and isinstance(known, dict):
-        for name, value in found.items():
+def _unknown(stored: object, known: object) -> Iterator[str]:
+    if isinstance(stored, dict) and isinstance(known, dict):
+        for name, value in stored.items():
             if name not in known:
                 yield name
             else:
                 yield from (f"{name}.{inner}" for inner in _unknown(value, known[name]))
-    elif isinstance(found, list) and isinstance(known, list | tuple):
-        for number, (value, its) in enumerate(zip(found, known, strict=False)):
-            yield from (f"{number}.{inner}" for inner in _unknown(value, its))
+    elif isinstance(stored, list) and isinstance(known, list | tuple):
+        for number, (value, known_value) in enumerate(zip(stored, known, strict=False)):
+            yield from (f"{number}.{inner}" for inner in _unknown(value, known_value))
 
 
 def read_results(directory: Path) -> Results | None:
-    """The results of a run; None if it did not get so far, or they cannot be read."""
+    """Return a run's results, or None if they are missing or unreadable."""
     results = decoded(directory / RESULTS, Results)
     if results is None:
         return None
@@ -312,7 +310,7 @@ def read_servers(directory: Path) -> ServerRecord | None:
 
 
 def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:
-    """The names of the checkers that judged a run directory's run, or only of those that found this validity."""
+    """Return the names of a stored run's checkers. With `validity`, return only the checkers with that result."""
     try:
         verdicts = msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"]
         return tuple(each["checker"] for each in verdicts if not validity or each["validity"] == validity)
@@ -328,9 +326,9 @@ def read_plan(directory: Path) -> Plan | tuple[Fault, ...] | None:
     path = directory / PLAN
     try:
         stored = path.read_bytes()
-        if (found := msgspec.json.decode(stored, type=_Format).format) > PLAN_FORMAT:
+        if (version := msgspec.json.decode(stored, type=_Format).format) > PLAN_FORMAT:
             raise RunDirectoryError(
-                f"{path}: it has format {found}, which this version cannot read: upgrade Splitbrain"
+                f"{path}: it has format {version}, which this version cannot read: upgrade Splitbrain"
             )
         return msgspec.json.decode(stored, type=Plan)
     except FileNotFoundError:
@@ -339,8 +337,8 @@ def read_plan(directory: Path) -> Plan | tuple[Fault, ...] | None:
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
-        what = f"{path}: invalid fault schedule: {error}"
-        raise RunDirectoryError(f"{what}; without this file the faults are taken from {FAULTS}") from None
+        problem = f"{path}: invalid fault schedule: {error}"
+        raise RunDirectoryError(f"{problem}; without this file the faults are taken from {FAULTS}") from None
 
 
 def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
@@ -409,21 +407,21 @@ def _run_with_prefix(prefix: str, runs: Path) -> Path | None:
     return find_run(ids[0], runs) if ids else None
 
 
-def _take(wanted: Path, test: str) -> tuple[Path, Path | None]:
-    """A directory for a run, in which its test is written, and the newest run before it.
+def _take(preferred: Path, test: str) -> tuple[Path, Path | None]:
+    """Claim a run directory and write `test.json` in it. Return it with the previous run's directory, if any.
 
-    Whoever creates the file with the test has the directory.
+    The file is created exclusively, so only one process can claim a directory.
     """
-    runs = _runs(wanted) if wanted.exists() else {}
-    before = max(runs.items())[1] if runs else None
+    runs = _runs(preferred) if preferred.exists() else {}
+    previous = max(runs.items())[1] if runs else None
     for number in count(max(runs, default=0) + 1):
-        path = _numbered(wanted, number)
+        path = _numbered(preferred, number)
         path.mkdir(parents=True, exist_ok=True)
         try:
             with open(path / TEST, "x", encoding="utf-8") as file:
                 file.write(test)
         except FileExistsError:
-            before = path
+            previous = path
             continue
         except BaseException:
             with suppress(OSError):
@@ -433,18 +431,18 @@ def _take(wanted: Path, test: str) -> tuple[Path, Path | None]:
         if len(os.listdir(path)) > 1:
             (path / TEST).unlink()
             raise RunDirectoryError(f"{path}: exists and is not a run directory: move it or choose a different path")
-        return path, before
+        return path, previous
     raise AssertionError("there is always a next number")
 
 
 def _runs(first: Path) -> dict[int, Path]:
-    """The runs that are kept under a name, by their numbers: the first of them is 1."""
-    found = {1: first} if (first / TEST).is_file() else {}
+    """Return the runs `<name>`, `<name>-2`, … by their numbers, starting at 1."""
+    runs = {1: first} if (first / TEST).is_file() else {}
     for path in first.parent.glob(f"{escape(first.name)}-*"):
         number = path.name.removeprefix(f"{first.name}-")
         if number.isdecimal() and str(int(number)) == number and int(number) > 1 and (path / TEST).is_file():
-            found[int(number)] = path
-    return found
+            runs[int(number)] = path
+    return runs
 
 
 def _numbered(first: Path, number: int) -> Path:
@@ -474,7 +472,7 @@ def _read(path: Path) -> bytes | None:
 
 @contextmanager
 def wrap_os_errors(path: Path) -> Iterator[None]:
-    """Raise RunDirectoryError, with the path and the reason, for what the file system refuses in this block."""
+    """Convert an OSError in this block into a RunDirectoryError with the path and the reason."""
     try:
         yield
     except OSError as error:

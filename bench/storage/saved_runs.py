@@ -1,4 +1,4 @@
-"""Lists the run directories with their grades, without loading their histories."""
+"""Lists run directories with their verdicts, without loading their histories."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class SavedRun:
-    """A run that is kept: when it ended is in seconds since 1970. `name` is the one that its `system` declares."""
+    """A summary of a saved run. `ended` is Unix time in seconds, and `name` is the system's declared name."""
 
     directory: Path
     ended: float
@@ -42,7 +42,7 @@ class SavedRun:
 
 
 def list_saved_runs(runs: Path) -> Iterator[SavedRun]:
-    """All runs below the folder, whatever wrote them. One that did not come to results is `interrupted`."""
+    """Iterate over the runs in all subfolders of `runs`. A run without results is `interrupted`."""
     return filter(
         None, (load_saved_run(path.parent) for path in runs.glob(f"*/*/{TEST}") if path.parent.name != SHRUNK_DIR)
     )
@@ -56,7 +56,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
     ended = (directory / (TEST if results is None else RESULTS)).stat().st_mtime
     results = results or _Results(_Record("interrupted", "the run did not finish"))
     test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
-    judged = (record.grade, record.sentence, results.cause, violation)
+    outcome = (record.grade, record.sentence, results.cause, violation)
     name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
     failure = (results.violation.name or legacy.name_of_run(results.cause)) if results.violation else ""
     return SavedRun(
@@ -64,7 +64,7 @@ def load_saved_run(directory: Path) -> SavedRun | None:
         ended,
         test.system,
         test.seed,
-        *judged,
+        *outcome,
         test.bug,
         test.options,
         results.operations,
@@ -105,7 +105,7 @@ class _Results(msgspec.Struct):
 
 
 def decoded(path: Path, kind: type[T]) -> T | None:
-    """The part of a file that is of interest, None if it cannot be read."""
+    """Decode a JSON file as `kind`. Return None if it is unreadable or malformed."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
     except (OSError, UnicodeError, msgspec.DecodeError):
