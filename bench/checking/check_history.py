@@ -162,7 +162,7 @@ class _Check(Struct, frozen=True):
         return compare(history, decide, self.budget)
 
     def _is_misread(self, read: History, first: History) -> bool:
-        """Return whether `read` maps fields differently from `first`, and its operations do not fit the user's model."""
+        """Whether `read` maps fields differently from `first`, and its operations do not fit the user's model."""
         model = self.asked.own_model
         if model is None or not read.reading or not first.reading or read.reading.fields == first.reading.fields:
             return False
@@ -278,7 +278,7 @@ class _Check(Struct, frozen=True):
         return checkers_for(history, options.chosen, options.engine, reading)
 
     def undecided(self, history: History, reading: FieldMapping | None, why: str) -> CheckResult:
-        """Return the result `unknown`. A run's recorded violations still count, unless the user named a model or level."""
+        """Return `unknown`. A run's recorded violations still count, unless the user named a model or level."""
         choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
         return CheckResult(self.name, history, choice, _unknown(why), self.budget, reading=reading)
 

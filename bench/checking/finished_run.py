@@ -83,7 +83,7 @@ class FinishedRun:
 
     @property
     def power_failures(self) -> list[tuple[Effect, int]]:
-        """Each `power` fault that began, with the time of the power loss. Ending the fault may shorten its disk stall."""
+        """Each `power` fault that began, with its power loss time. Ending the fault may shorten its disk stall."""
         pairs = (
             (each, fault) for each, fault in zip(self.effects, self.faults, strict=True) if fault.family == "power"
         )

@@ -1,4 +1,4 @@
-"""Computes the overall verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history."""
+"""Computes the verdict (*grade*) of a history or run, and the weaker guarantees of a nonlinearizable history."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final

@@ -158,11 +158,11 @@ def stopped_serving(run: RunMetrics) -> str:
     last = run.operations[len(before) :] or (() if run.effective else before[-ENOUGH:])
     if not last or any(each.outcome == "ok" for each in last):
         return ""
-    trailing_failures = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
+    unserved = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
     advice = "see the server logs"
     if run.effective:
         advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
-    return f"the system stopped serving, and none of the last {pluralize(trailing_failures, 'operation')} succeeded: {advice}"
+    return f"the system stopped serving, and none of the last {pluralize(unserved, 'operation')} succeeded: {advice}"
 
 
 def stopped_serving_one_kind(run: RunMetrics) -> str:

@@ -65,7 +65,7 @@ def _of_workload(history: History, workload: str, store: Store, engine: str | No
 
 
 def _of_set(history: History) -> CheckerChoice:
-    """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it has been read."""
+    """Treat read results as sets, as Maelstrom does. An add with an unknown outcome must persist once it is read."""
     deduplicated = map_operations(history, _without_repeats)
     repeating = [each.index for each, own in zip(history, deduplicated, strict=True) if own is not each]
     notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]

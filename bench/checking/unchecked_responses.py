@@ -92,7 +92,7 @@ def _refusals(reading: FieldMapping) -> Iterator[str]:
 
 
 def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, reading: FieldMapping) -> bool:
-    """Return whether a write's unchecked responses resemble written values. They may be previous values, or versions."""
+    """Return whether a write's unchecked responses resemble written values. They may be previous values or versions."""
     kind = reading.names[f]
     is_ignored = kind in ("write", "put", "delete") and kind in _ignored(choice)
     if not is_ignored or f in reading.doubted or kind in reading.with_meaning(COUNT):
