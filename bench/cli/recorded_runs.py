@@ -105,7 +105,9 @@ def with_present_command(results: Results, directory: Path) -> Results:
 
 def original_directory(paths: Sequence[str], directory: Path) -> str | None:
     """The folder from which the recorded paths lead to files: this one, or one above the run or above this one."""
-    for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents) if paths else ():
+    if not paths:
+        return None
+    for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents):
         if all(os.path.isfile(folder / path) for path in paths):
             return str(folder)
     return None

@@ -65,7 +65,8 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
 
 def _page(name: str | None, runs: Path) -> Path:
     name = name and without_page(name)
-    for campaign in (Path(name), runs / name) if name else ():
+    candidates = (Path(name), runs / name) if name else ()
+    for campaign in candidates:
         if os.path.isfile(campaign / CAMPAIGN):
             if not (campaign / PAGE).exists():
                 raise RunDirectoryError(f"{campaign}: the campaign has not finished: follow it with `splitbrain serve`")

@@ -42,7 +42,8 @@ class ExampleSaver:
     def reserve(self) -> float:
         """The seconds that should be left after the last test, for the symptoms that were seen so far."""
         needed = []
-        for group in self.tally.groups.values() if self.examples else ():
+        groups_to_save = self.tally.groups.values() if self.examples else ()
+        for group in groups_to_save:
             row = group.examples[0]
             if not self.plan.job_of(row).alone:
                 shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if group.failed else 0.0
