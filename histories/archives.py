@@ -32,7 +32,7 @@ def require_ratio(size: int, packed: int) -> None:
 
 
 def is_workbook(data: bytes) -> bool:
-    """Whether the bytes are those of a spreadsheet of Excel, LibreOffice or Numbers. Most are zip archives."""
+    """Return whether the data is an Excel, LibreOffice or Numbers workbook. Most are zip archives."""
     is_zip = data.startswith(_ZIP) and re.search(_SHEETS, data) is not None
     return is_zip or data.startswith(b"\xd0\xcf\x11\xe0")
 

@@ -27,7 +27,7 @@ _EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end"
 
 
 def require_format(name: str) -> None:
-    """Raises `UsageError` if no format has this name."""
+    """Raise `UsageError` for an unknown format name."""
     if name not in FORMATS:
         raise UsageError(f"unknown format {name!r}: the formats are {', '.join(FORMATS)}")
 

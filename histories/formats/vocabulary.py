@@ -129,7 +129,7 @@ BOUNDARIES: Final = {
     "rollback": words("rollback abort aborttransaction aborttxn txnabort aborttx rollbacktxn rollbacktx"),
 }
 SCANNING: Final = words("scan range getrange")
-"""Names of the statements that begin and end a transaction, and of those that read a range of keys."""
+"""The names of statements that begin or end a transaction, and of range reads."""
 
 REFUSED: Final = (
     r"(?i)serializ|deadlock|conflict|duplicate (?:key|entry)|violat|abort|roll(?:ed)?[ _]?back|\bnot[ _]?committed"

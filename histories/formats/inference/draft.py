@@ -38,7 +38,7 @@ class MappingBuilder:
         self.answers: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}
         self.is_set = False
-        """Whether the operations are those of a set with `remove` or `contains`."""
+        """Whether the history tests a set with `remove` or `contains`."""
         self.doubted: tuple[str, ...] = ()
         self.questions: dict[str, Ambiguity] = {}
         self.spellings: dict[str, str] = {}

@@ -23,7 +23,7 @@ class Events(Intervals):
     """Searches for an event layout. Time units are inferred as for intervals."""
 
     def events(self, f: Sequence[str | None], *, by_word: bool) -> bool:
-        """Find the field that tells invocations from completions, and those that pair and order them."""
+        """Find the event type field, and the fields that pair and order events. Return whether this succeeded."""
         draft, free = self.draft, self.draft.free(self.columns)
         clients = self.table.first(self.candidates("client", bool)[:1])
         rows = [row for row in range(f.index(next(filter(None, f))), len(clients)) if clients[row] != NEMESIS]

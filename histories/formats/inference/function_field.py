@@ -28,7 +28,7 @@ def infer_function_field(draft: MappingBuilder, columns: Mapping[str, Sequence[A
 
 
 class _Candidate:
-    """A field with its distinct values. `known` counts those that are names of known operations."""
+    """A field and its distinct values (`said`). `known` counts the values that are known operation names."""
 
     def __init__(self, draft: MappingBuilder, field: str, column: Sequence[Any]) -> None:
         self.field, self.rank = field, candidate_meanings(field).get("f")

@@ -73,7 +73,7 @@ def _holds_outcomes(sample: Sample, field: Field) -> bool:
 
 
 class _Candidate:
-    """A field that is named like an outcome. `said` has its values, and `read` those of reads."""
+    """A field that is named like an outcome. `said` holds all its values, and `read` its values for reads."""
 
     def __init__(self, sample: Sample, field: Field) -> None:
         self.sample, self.field = sample, field
@@ -86,7 +86,7 @@ class _Candidate:
 
 
 def _lists(candidate: _Candidate) -> bool | None:
-    """`state=[1, 2]` is no outcome."""
+    """`state=[1, 2]` is not an outcome."""
     return False if tuple in types(candidate.said) else None
 
 

@@ -19,7 +19,7 @@ TRANSACTION: Final = UnsupportedChoice("a transaction id", "name it with --field
 
 _ANNOTATIONS: Final = words("note notes comment comments remark remarks")
 _CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(?![a-z])|expect|expir|condition|match"
-"""An annotation is no write condition, unless it reads like one: `note="only if absent"`."""
+"""An annotation is not a write condition, unless it reads like one: `note="only if absent"`."""
 _LOCKING: Final = words("acquire release")
 
 

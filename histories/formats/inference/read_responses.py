@@ -159,7 +159,7 @@ def _spelled_value(response: _ReadAnswer) -> Meanings:
 
 
 def _like_written_values(response: _ReadAnswer) -> Meanings:
-    """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit it may be a word for nothing."""
+    """`read → v9`, where `v1` and `v2` were written, is a value. Without a digit, it may mean "not found"."""
     survey = response.survey
     is_word = any(response.value in survey.said[each] for each in survey.named(MUTATING_OPS))
     if (is_word or not response.looks_written) and not response.value.lstrip("-").isdecimal():

@@ -49,7 +49,7 @@ class _Candidate:
 
 
 def _named_for_something_else(candidate: _Candidate) -> bool:
-    """`note` or `region` are no outcomes. A field such as `phase` may be one if it has known words."""
+    """`note` and `region` are not outcomes. A field such as `phase` may be one if it has known statuses."""
     field = candidate.field
     is_circumstance = field.is_circumstance and not candidate.known
     return is_circumstance or field.suggests("remark", "input", "key", "client", "value", "id")
@@ -62,7 +62,7 @@ def _known_at_the_invocation(candidate: _Candidate) -> bool:
 
 
 def _constant(candidate: _Candidate) -> bool:
-    """`tls=true` in all records tells nothing. `timeout` in all records does."""
+    """A constant such as `tls=true` is not an outcome, unless it is a failure such as `timeout`."""
     return len(candidate.said) == 1 and not (candidate.type is str and candidate.known & _FAILURES)
 
 

@@ -140,7 +140,7 @@ def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
 
 
 def _require_pairs(cells: Cells, history: History) -> None:
-    """Raises `HistoryError` for a compare-and-set whose input is not [expected, new]."""
+    """Raise `HistoryError` for a compare-and-set whose input is not [expected, new]."""
     if malformed := malformed_comparison(cells.reading, history):
         f, value = malformed
         time = next(each.invoked for each in history if (each.f, each.input) == malformed)

@@ -231,7 +231,7 @@ def _beside(document: Record) -> list[Record]:
 
 
 def _of_yaml(source: Source, text: str) -> Iterator[Record]:
-    """The records in documents of YAML. A document is a record itself, or holds lists of them."""
+    """Yield the records in YAML documents. Each document is one record, or holds lists of them."""
     parsed, lines = documents(source, text)
     for document in parsed:
         is_map = isinstance(document, dict)

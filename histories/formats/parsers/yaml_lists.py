@@ -26,7 +26,7 @@ _CONSTANTS: Final = {
 
 
 class NotYamlError(HistoryError):
-    """The text breaks the syntax of YAML."""
+    """A YAML syntax error."""
 
 
 def is_yaml(text: str) -> bool:

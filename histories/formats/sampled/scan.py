@@ -137,7 +137,7 @@ class Scan:
 
 
 def is_special(value: object) -> bool:
-    """Whether the value may stand for nothing, or for true or false."""
+    """Return whether the value may represent null, true or false."""
     return is_blank(value) or value in _SPECIAL_VALUES
 
 

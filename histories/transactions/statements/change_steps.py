@@ -154,7 +154,7 @@ class Changes:
 
 
 class _RowUpdate:
-    """The update of one row. `old` has the cells that the log shows, and `needed` the registers of those it lacks."""
+    """The update of one row. `old` has the known old cells, and `needed` the registers of missing ones."""
 
     def __init__(self, execution: Execution, key: Key, returned: Row) -> None:
         self.table, self.execution = execution.table, execution

@@ -187,7 +187,7 @@ def _row(cells: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
 
 
 def _require_all_rows(execution: Execution, rows: int) -> None:
-    """Raises HistoryError unless the `limit` and the `offset` have cut nothing off."""
+    """Raise HistoryError if a `limit` or `offset` may have hidden rows."""
     query, constants, keys = execution.query, execution.constants, execution.listed_keys()
     limit = None if query.limit is None else as_number(constants[query.limit])
     is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)

@@ -20,10 +20,10 @@ _TEMPORARY: Final = re.compile(r"(?i)\s*create\s[\w\s]*?\btemp(?:orary)?\s+table
 def require_one_scope(
     statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: ErrorLocation
 ) -> None:
-    """Raises HistoryError if the statements with one table's name may have used different tables.
+    """Raise HistoryError if statements with the same table name may have used different tables.
 
-    A session that chooses no schema has that of its connection. This counts as the schema of the other sessions,
-    unless the log creates two tables of the name.
+    A session that selects no schema uses its connection's default. This is assumed to match the other sessions, unless
+    the log creates two tables with that name.
     """
     settings = (each for each in statements if each.kind in (SETTING, RESET))
     texts = {id(each): without_comments(each.text) for each in settings}

@@ -135,7 +135,7 @@ def _share(batch: Sequence[Execution], response: StatementResult) -> None:
 
 
 def _require_distinct(by_table: dict[str, list[Execution]], location: ErrorLocation) -> None:
-    """Raises HistoryError if a table is named both with a schema and without one."""
+    """Raise HistoryError if a table is named both with and without a schema."""
     for name, own in by_table.items():
         if (short := name.partition(".")[2]) in by_table:
             location.statement = own[0].statement
