@@ -1,4 +1,4 @@
-"""Applications in the simulator: a compose file and test programs, as a system for the world of databases.
+"""Runs the services of a compose file and their test programs in the simulator.
 
-`declare.py` puts the parts together. Start there.
+Start reading at `declare.py`, which assembles them into a `System`.
 """

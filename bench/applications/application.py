@@ -27,22 +27,22 @@ from .templates import ANYTIME, EVENTUALLY, FINALLY, FIRST, ON_THIS_MACHINE, PAR
 HEALTH_PAUSE: Final = 0.5
 """Seconds between two health checks."""
 PORT_TIME: Final = 10.0
-"""Seconds for which the port of a healthy service is awaited. It may be one that is never opened."""
+"""Seconds to wait for a healthy service to listen. A service may never open a declared port."""
 SHARE: Final = 0.9
-"""A program gets this part of its caller's time, so that its output and its assertions are read even if it hangs."""
+"""The fraction of the caller's timeout that a program gets, which leaves time to read its output if it hangs."""
 SETUP_TIME: Final = 60.0
 """Seconds for which tests wait for the SDKs' `setup_complete`."""
 STOP_FAULTS: Final = WORKSPACE / "containers" / "stop-faults"
 STOP_FAULTS_SCRIPT: Final = f"""#!/bin/sh
 echo "${{1:?pass the length of the quiet period in seconds}}" >> {WORKSPACE / QUIET_FILE} && sleep 1
 """
-"""The world ends the faults within that second."""
+"""Requests a period without faults. The runtime ends the active faults during the one-second sleep."""
 BY_NAME: Final = " (a test reaches a service by its name and its own port, not at localhost)"
 
 
 @dataclass(frozen=True)
 class DeployedService:
-    """A service in a run. `names` are those of its containers. It is ready when it listens at one of its `ports`."""
+    """A service and its container `names`. It is ready when it listens on one of its `ports`."""
 
     container: Container
     names: Sequence[str]
@@ -57,10 +57,11 @@ class DeployedService:
 
 @dataclass
 class Application(Database):
-    """`parts` has the services by their names.
+    """The adapter for a compose project. `parts` maps service names to services.
 
-    `jobs` are the services that run once: before the group under whose name they stand, or with "" after all groups.
-    `disks` has the server on whose disk each named volume lies. `within` is the time that checks have, in seconds.
+    A job is a service that runs once. `jobs` maps each group to the jobs that run before it; those under "" run after
+    all groups. `disks` maps each named volume to the server that stores it. `within` is the timeout of checks, in
+    seconds.
     """
 
     parts: Mapping[str, DeployedService]
@@ -79,7 +80,7 @@ class Application(Database):
         return True
 
     def as_in_0_6(self) -> "Application":
-        """The application as the stored runs of that release had it."""
+        """Return a copy that behaves as in release 0.6, for replaying its runs."""
         parts = {
             name: replace(each, container=replace(each.container, readonly=()), may_be_killed=False)
             for name, each in self.parts.items()
@@ -109,7 +110,7 @@ class Application(Database):
         return {**variables, OUTPUT_FOLDER: str(folder_of(site.name, WORKSPACE))}
 
     def ready(self, site: Site) -> bool:
-        """Only its first start is awaited. Whether it recovers from a fault is for the tests to judge."""
+        """Check the first start only. The test programs verify recovery from faults."""
         part, was_ready = self._part(site), mark(site.name, "ready")
         if was_ready.exists():
             return True
@@ -151,7 +152,7 @@ class Application(Database):
         return _logged(name, execute(name, words, variables, seconds, must_pass=must_pass))
 
     def _is_for_antithesis(self, name: str) -> bool:
-        """Such a test copes with faults by itself, and retries by itself."""
+        """Return whether the test follows the Antithesis convention of handling faults and retries itself."""
         return self.follows_antithesis and self.template[name].service != ON_THIS_MACHINE
 
     def _variables(self, part: DeployedService, name: str, site: Site) -> dict[str, str]:
@@ -169,7 +170,7 @@ class Application(Database):
         return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
 
     def _healthy_for(self, part: DeployedService, site: Site) -> float:
-        """The seconds since its health check passed. Raises Unknown until it has."""
+        """Return the seconds since the health check first passed. Raises Unknown until it passes."""
         container, passed = part.container, mark(site.name, "healthy")
         if not passed.exists():
             words, variables = (
@@ -202,7 +203,7 @@ class Application(Database):
 
 
 class Driver:
-    """A client. Each of its operations runs a test program, and its outcome is unknown unless that succeeds."""
+    """A client that runs a test program per operation. The outcome is unknown unless the program succeeds."""
 
     reconnects = True
 
@@ -220,15 +221,15 @@ class Driver:
             raise Unknown(f"{ending.missing or ending.sentence}{advice}")
 
     def close(self) -> None:
-        """It holds nothing between its operations."""
+        """Do nothing: no resources are held between operations."""
 
 
 @contextmanager
 def _turn(name: str) -> Iterator[None]:
-    """Only parallel drivers run beside other drivers. Locks see to that, so that it holds in a shrunk run too."""
+    """Hold the driver lock, which only parallel drivers share. Locking enforces this in shrunk runs too."""
     with ExitStack() as stack:
         if not name.startswith(ANYTIME):
-            with open(WORKSPACE / "containers" / "queue.lock", "w") as queue:  # Nobody overtakes a serial driver.
+            with open(WORKSPACE / "containers" / "queue.lock", "w") as queue:  # Nothing may overtake a serial driver.
                 fcntl.flock(queue, fcntl.LOCK_EX)
                 drivers = stack.enter_context(open(WORKSPACE / "containers" / "drivers.lock", "w"))
                 fcntl.flock(drivers, fcntl.LOCK_SH if name.startswith(PARALLEL) else fcntl.LOCK_EX)
@@ -242,7 +243,7 @@ def _listens(site: Site, port: int) -> bool:
 
 
 def _wait_for_setup() -> None:
-    """Tests that were written for Antithesis begin when a service has announced that all is set up."""
+    """Wait for a service to report `setup_complete`, as Antithesis tests expect, or for `SETUP_TIME`."""
     end = time.monotonic() + SETUP_TIME
     while time.monotonic() < end:
         files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")
@@ -252,7 +253,7 @@ def _wait_for_setup() -> None:
 
 
 def _logged(name: str, ending: Ending) -> Ending:
-    """The output of workers is kept in adapter.log."""
+    """Print the program's output, which the worker writes to adapter.log."""
     for line in ending.output.strip().splitlines():
         print(f"{name}: {line}")  # noqa: T201
     return ending

@@ -1,4 +1,4 @@
-"""Lists the images in an archive: by the `manifest.json` of `docker save`, and by the `index.json` of OCI's layout."""
+"""Lists the images in an archive, using the `manifest.json` of `docker save` and the OCI `index.json`."""
 
 import hashlib
 import re
@@ -32,7 +32,7 @@ class _Descriptor(msgspec.Struct):
 
 
 class _Manifest(msgspec.Struct):
-    """Of one image, or an index of further `manifests`."""
+    """An image manifest, or an index of other `manifests`."""
 
     manifests: list[_Descriptor] = []
     config: _Descriptor | None = None
@@ -40,26 +40,26 @@ class _Manifest(msgspec.Struct):
 
 
 def entries_of(archive: tarfile.TarFile) -> dict[str, Entry]:
-    """The images by the digests of their settings. An archive of Docker 25 and later lists them in both ways."""
+    """Return the images by config digest. Archives from Docker 25 and later list them in both formats."""
     has_index = _has(archive, "index.json")
-    found = _decoded(archive, "manifest.json", list[Entry]) if _has(archive, "manifest.json") or not has_index else []
-    found += _indexed(archive, "index.json", []) if has_index else ()
+    listed = _decoded(archive, "manifest.json", list[Entry]) if _has(archive, "manifest.json") or not has_index else []
+    listed += _indexed(archive, "index.json", []) if has_index else ()
     entries: dict[str, Entry] = {}
-    for each in found:
+    for each in listed:
         first = entries.setdefault(hashlib.sha256(file_in(archive, each.config).read()).hexdigest(), each)
         first.repo_tags = [*(first.repo_tags or ()), *(each.repo_tags or ())]
     return entries
 
 
 def spellings_of(name: str) -> list[str]:
-    """The digest of a name and its tag, if it has them. `docker.io/library/redis` means `redis:latest`."""
+    """Return the normalized digest and tag of an image name: `docker.io/library/redis` gives `["redis:latest"]`."""
     name, sign, digest = re.sub(r"^(docker\.io/|localhost/)?(library/)?", "", name).partition("@")
     tagged = [name] if ":" in name.rpartition("/")[2] else []
     return [sign + digest, *tagged] if digest else tagged or [f"{name}:latest"]
 
 
 def file_in(archive: tarfile.TarFile, name: str) -> IO[bytes]:
-    """Raises KeyError if there is none."""
+    """Open a member of the archive. Raises KeyError if it is missing."""
     file = archive.extractfile(name if name in archive.getnames() else f"./{name}")
     if file is None:
         raise KeyError(name)
@@ -75,7 +75,7 @@ def _decoded(archive: tarfile.TarFile, name: str, form: type[T]) -> T:
 
 
 def _indexed(archive: tarfile.TarFile, path: str, names: list[str]) -> Iterator[Entry]:
-    """An index may list attestations and other platforms, whose files the archive need not have."""
+    """Yield the images of an OCI index. It may list attestations and other platforms that the archive omits."""
     manifest = _decoded(archive, path, _Manifest)
     if manifest.config is not None and _has(archive, manifest.config.path):
         yield Entry(manifest.config.path, [each.path for each in manifest.layers], names)

@@ -1,4 +1,4 @@
-"""Lets the client of a bundled database ask the services of a compose file that are this database."""
+"""Tests the database services of a compose file with a bundled database client."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -17,12 +17,12 @@ from .container import Container
 from .service import Service
 
 PREFIX: Final = "splitbrain"
-"""It begins the names of the workload's data, which so stays apart from the application's."""
+"""Prefixes the names of the workload's data, to separate it from the application's."""
 
 
 @dataclass
 class WithBundledClient(Application):
-    """An application whose clients are those of a bundled database. They ask the groups that have `clients`."""
+    """An application tested with a bundled client, which connects to the groups that have `clients` set."""
 
     client: str = ""
 
@@ -37,37 +37,40 @@ class WithBundledClient(Application):
         return client_named(self.client).database.translated(error)
 
     def _for_client(self, site: Site) -> Site:
-        client, asked = client_named(self.client), [each for each in site.servers() if self.groups[each.group].clients]
-        parts = {each.name: self._part(each) for each in asked}
+        client, targets = (
+            client_named(self.client),
+            [each for each in site.servers() if self.groups[each.group].clients],
+        )
+        parts = {each.name: self._part(each) for each in targets}
         ports = {
             name: client.port if client.port in each.ports else next(iter(each.ports), client.port)
             for name, each in parts.items()
         }
-        addresses = {each.name: each.address for each in asked}
+        addresses = {each.name: each.address for each in targets}
         settings = _login(client, parts[site.name].container)
         return replace(site, addresses=addresses, ports=ports, prefix=PREFIX, settings=settings)
 
 
 def client_for(workload: str, services: Mapping[str, Service], choice: str) -> tuple[str, Sequence[str]]:
-    """The name of the client that serves the workload, and its services. `choice` names one of several databases."""
-    found: dict[str, list[str]] = {}
+    """Return the client that supports the workload, and its services. `choice` selects among several databases."""
+    candidates: dict[str, list[str]] = {}
     for name, service in services.items():
         image = re.split("[:@]", service.image.partition("@")[0].rpartition("/")[2])[0]
         clients = (
             each for each in CLIENTS if not missing_driver(each) and re.fullmatch(client_named(each).images, image)
         )
         if image and (client := next(clients, None)) and workload in client_named(client).system.workloads:
-            found.setdefault(client, []).append(name)
+            candidates.setdefault(client, []).append(name)
     if choice in services:
-        found = {client: [choice] for client, names in found.items() if choice in names}
+        candidates = {client: [choice] for client, names in candidates.items() if choice in names}
     elif choice:
-        found = {client: names for client, names in found.items() if client == choice}
-    if not found:
+        candidates = {client: names for client, names in candidates.items() if client == choice}
+    if not candidates:
         raise UsageError(
             f"no service{choice and f' named {choice}'} is a database that supports the workload {workload}"
         )
-    client, names = next(iter(found.items()))
-    is_ambiguous = len(found) > 1 or (len(names) > 1 and not choice)
+    client, names = next(iter(candidates.items()))
+    is_ambiguous = len(candidates) > 1 or (len(names) > 1 and not choice)
     if is_ambiguous:
         raise UsageError(
             f"several services support the workload {workload}: append one to the file name, as in "
@@ -77,10 +80,10 @@ def client_for(workload: str, services: Mapping[str, Service], choice: str) -> t
 
 
 def _login(client: ClusterClient, container: Container) -> dict[str, str]:
-    """The user, the password and the database that the flags and the variables of the server name."""
-    given = {**container.environment, **flags_of(container.command)}
-    found = {
-        setting: [given[each] for each in names.split() if each in given]
+    """Extract the user, password and database from the server's flags and environment."""
+    configured = {**container.environment, **flags_of(container.command)}
+    candidates = {
+        setting: [configured[each] for each in names.split() if each in configured]
         for setting, names in client.image_logins.items()
     }
-    return {setting: values[0] for setting, values in found.items() if values}
+    return {setting: values[0] for setting, values in candidates.items() if values}

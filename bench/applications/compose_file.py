@@ -1,4 +1,4 @@
-"""Reads a compose file: with Docker Compose where that is installed, and else by itself."""
+"""Reads a compose file, using Docker Compose if it is installed and a built-in parser otherwise."""
 
 import os
 import re
@@ -43,7 +43,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class Project:
-    """A compose file. `services` are in the order of their start. `environment` is that of the tests."""
+    """A parsed compose file, with `services` in start order. `environment` applies to the test programs."""
 
     name: str
     folder: Path
@@ -52,7 +52,7 @@ class Project:
     environment: Mapping[str, str]
     files: Sequence[Path]
     obstacles: Obstacles = field(repr=False, compare=False)
-    """If there are any, services may be missing."""
+    """Setup errors. If there are any, `services` may be incomplete."""
 
     @property
     def tests(self) -> Path:
@@ -61,11 +61,11 @@ class Project:
 
 
 def read(path: Path, options: Mapping[str, str]) -> Project:
-    """The project in a file. `options` set the variables that the file declares as options.
+    """Read a project. `options` sets the variables that the file declares as options.
 
-    Raises UsageError, which names the key, for an error of the file. An error of one service is an obstacle.
+    Raises UsageError, naming the key, for a file-level error. Errors in a single service are collected in `obstacles`.
     """
-    read_text(path)  # so that its error has the name that the user gave
+    read_text(path)  # Fail early, so that the error shows the path as the user wrote it.
     files = files_of(path, _variables(path.absolute().parent, {}))
     folder, texts = files[0].parent, tuple((file, read_text(file)) for file in files)
     data = merged(_documents(texts, path))
@@ -101,8 +101,8 @@ def at_key(key: str) -> Iterator[None]:
 
 
 def _variables(folder: Path, chosen: Mapping[str, str]) -> dict[str, str]:
-    given = {**os.environ, **chosen}
-    return defined_in(folder / ".env", given) | given if (folder / ".env").is_file() else given
+    overrides = {**os.environ, **chosen}
+    return defined_in(folder / ".env", overrides) | overrides if (folder / ".env").is_file() else overrides
 
 
 def _documents(texts: Sequence[tuple[Path, str]], named: Path) -> Iterator[dict[str, Any]]:
@@ -112,7 +112,7 @@ def _documents(texts: Sequence[tuple[Path, str]], named: Path) -> Iterator[dict[
 
 
 def _settings_of(data: Mapping[str, Any]) -> Settings:
-    """The keys for a running cluster are passed over. A key that is for neither is refused."""
+    """Parse `x-splitbrain`. Keys for running clusters are ignored, and unknown keys are rejected."""
     with at_key(EXTENSION):
         own, others = split_extension(converted(data.get(EXTENSION) or {}, dict[str, Any]))
         unknown = others.keys() - resolve(CLUSTER_KEYS)() if others else ()
@@ -133,32 +133,35 @@ def _compose(search_path: str | None) -> tuple[str, ...]:
 def _config(
     compose: tuple[str, ...], texts: tuple[tuple[Path, str], ...], variables: tuple[tuple[str, str], ...]
 ) -> str:
-    """The files as Compose understands them. Their texts are an argument so that a changed file is read again."""
+    """Return the output of `docker compose config`. The file contents are part of the cache key."""
     return output_of((*compose, *(f"--file={file}" for file, _ in texts), "config"), env=dict(variables)).decode()
 
 
 def _services(
     data: Mapping[str, Any], folder: Path, variables: Mapping[str, str], obstacles: Obstacles
 ) -> dict[str, Service]:
-    """The services that `docker compose up` would start. Compose sorts keys, and a seed must not depend on that."""
+    """Return the services that `docker compose up` would start.
+
+    They are sorted, as in Compose's output, so that a run does not depend on whether Compose is installed.
+    """
     active = set(variables.get("COMPOSE_PROFILES", "").split(","))
     with at_key("services"):
-        written = converted(data.get("services") or {}, dict[str, dict[str, Any]])
-    if unknown := [name for name in obstacles.left_out if name not in written]:
-        raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(written))}")
-    services, gone = {}, set(written)
-    for name in sorted(written.keys() - obstacles.left_out):
+        definitions = converted(data.get("services") or {}, dict[str, dict[str, Any]])
+    if unknown := [name for name in obstacles.left_out if name not in definitions]:
+        raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(definitions))}")
+    services, excluded = {}, set(definitions)
+    for name in sorted(definitions.keys() - obstacles.left_out):
         with obstacles.of(name):
-            profiles = converted(written[name].get("profiles") or [], list[str])
+            profiles = converted(definitions[name].get("profiles") or [], list[str])
             if not profiles or active & {"*", *profiles}:
-                service = service_of(name, written[name], data, folder, variables)
+                service = service_of(name, definitions[name], data, folder, variables)
                 if service.replicas:
                     services[name] = service
                     obstacles.add(name, *service.obstacles)
-            gone.remove(name)
+            excluded.remove(name)
     if not services:
         obstacles.require_none()
-    return {name: _without(each, gone) for name, each in services.items()}
+    return {name: _without(each, excluded) for name, each in services.items()}
 
 
 def _without(service: Service, gone: set[str]) -> Service:
@@ -166,19 +169,19 @@ def _without(service: Service, gone: set[str]) -> Service:
 
 
 def _with_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
-    """A service runs once if another waits for its end."""
+    """Mark each service as a job if it runs once or another service waits for its completion."""
     needs = [(name, need.condition) for each in services.values() for name, need in each.needs.items()]
     awaited = {name for name, condition in needs if condition == "service_completed_successfully"}
     return {name: _as_job(each) if each.runs_once or name in awaited else each for name, each in services.items()}
 
 
 def _as_job(service: Service) -> Service:
-    """A job has no machine of its own."""
+    """Convert a service to a job. Jobs have no dedicated machine, so `hostname` is not applied."""
     return replace(service, runs_once=True, not_applied=service.not_applied + ("hostname",) * bool(service.hostname))
 
 
 def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
-    """Each service comes after those that it needs. Jobs come early, because others may not be ready without them."""
+    """Sort services by dependency. Jobs come early, because other services may not become ready without them."""
     if not services:
         raise UsageError("services: no service to start: add one, or choose profiles with COMPOSE_PROFILES")
     for name, service in services.items():
@@ -195,7 +198,7 @@ def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
     except CycleError as error:
         raise UsageError(f"depends_on: dependency cycle: {', '.join(error.args[1])}") from None
     while ready := sorter.get_ready():
-        # A job that names no needs may still count on the others.
+        # A job without declared dependencies may still rely on the other services.
         order += sorted(ready, key=lambda name: not (services[name].runs_once and needs[name]))
         sorter.done(*ready)
     return {name: services[name] for name in order}

@@ -28,7 +28,7 @@ class _Tagged(NamedTuple):
 
 
 class _Loader(yaml.SafeLoader):
-    """Reads all values but null as texts. YAML 1.1 would take `no` for false, and the ports `22:22` for a number."""
+    """Loads all scalars except null as strings. YAML 1.1 would parse `no` as false and `22:22` as a number."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012
         letter: [(tag, pattern) for tag, pattern in rules if tag.endswith((":null", ":merge"))]
@@ -48,7 +48,7 @@ _Loader.add_constructor(OVERRIDE, _Loader.construct_tagged)
 
 
 def files_of(path: Path, variables: Mapping[str, str]) -> list[Path]:
-    """The files that `docker compose up` reads in the folder of this one, if it is among them; else only this one."""
+    """Return the files that `docker compose up` would read if they include `path`, and otherwise only `path`."""
     folder, path = path.absolute().parent, path.absolute()
     names = variables.get("COMPOSE_FILE", "").split(variables.get("COMPOSE_PATH_SEPARATOR") or os.pathsep)
     for base in (folder, Path.cwd()):
@@ -71,7 +71,7 @@ def documents_in(text: str) -> list[dict[str, Any]]:
 
 
 def merged(documents: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
-    """One document that says what these say, each on top of those before it."""
+    """Merge documents. Later ones override earlier ones."""
     whole: dict[str, Any] = {}
     for each in documents:
         whole = _merge(whole, each, ())
@@ -90,8 +90,8 @@ def _merge(old: Any, new: Any, path: tuple[str, ...]) -> Any:
         whole = earlier | {key: _merge(earlier.get(key), value, (*path, key)) for key, value in new.items()}
         return {key: value for key, value in whole.items() if not _is_reset(new.get(key))}
     if isinstance(new, list):
-        kept = old if isinstance(old, list) and path[-1] not in REPLACED else []
-        return kept + [_merge(None, each, path) for each in new if not _is_reset(each)]
+        inherited = old if isinstance(old, list) and path[-1] not in REPLACED else []
+        return inherited + [_merge(None, each, path) for each in new if not _is_reset(each)]
     return new
 
 
@@ -100,7 +100,7 @@ def _is_reset(value: object) -> bool:
 
 
 def _long_form(key: str, value: Any) -> Any:
-    """Two files may write a key of a service in different forms."""
+    """Convert a service key to its long syntax, since two files may use different forms."""
     match key, value:
         case "environment", list():
             pairs = (str(each).partition("=") for each in value)

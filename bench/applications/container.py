@@ -19,7 +19,7 @@ from .service import Service
 
 USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 IN_IMAGES: Final = {**FIXED, "PATH": USUAL_PATH, "PYTHONDONTWRITEBYTECODE": ""}
-"""The official images of Python have no compiled modules. A run may write them, because it begins with a new copy."""
+"""Official Python images contain no bytecode. Writing it is safe, because each run starts from a fresh copy."""
 NOBODY: Final = 65534
 
 
@@ -27,7 +27,8 @@ NOBODY: Final = 65534
 class Container:
     """The settings of a service's containers. Each container has a name, such as `api2`.
 
-    `entry` begins each command that runs in one. `server` is the installed program of a stand-in, if it has one.
+    `entry` is the command prefix that enters a container. `server` is the installed program that replaces a missing
+    image, if any.
     """
 
     command: Sequence[str]
@@ -37,42 +38,42 @@ class Container:
     entry: Sequence[str]
     server: str
     readonly: Sequence[str] = ()
-    """The targets of the mounts that it cannot change."""
+    """The targets of read-only mounts."""
 
     def create(self, name: str, disks: Mapping[str, str]) -> None:
-        """Make the files of a container. `disks` has the server on whose disk each named volume lies."""
-        listed: list[str] = []
-        made: dict[str, Path] = {}
+        """Create a container's files and mount list. `disks` maps each named volume to the server that stores it."""
+        fields: list[str] = []
+        created: dict[str, Path] = {}
         for mount in self.mounts:
-            place = _place(name, mount, disks)
+            path = _place(name, mount, disks)
             if mount.kind == "link":
-                home = max((each for each in made if PurePosixPath(mount.target).is_relative_to(each)), key=len)
-                link = made[home] / os.path.relpath(mount.target, home)
+                home = max((each for each in created if PurePosixPath(mount.target).is_relative_to(each)), key=len)
+                link = created[home] / os.path.relpath(mount.target, home)
                 link.parent.mkdir(parents=True, exist_ok=True)
                 link.symlink_to(mount.source)
             elif mount.kind in ("bind", "readonly", "copy", "folder"):
-                listed += (mount.kind, mount.name or f"{name} {mount.source}", mount.source, mount.target)
+                fields += (mount.kind, mount.name or f"{name} {mount.source}", mount.source, mount.target)
             else:
-                _make(mount, place)
-                made[mount.target] = place
-                listed += ("bind", "", str(place), mount.target)
+                _make(mount, path)
+                created[mount.target] = path
+                fields += ("bind", "", str(path), mount.target)
         for target in self.readonly:  # last, because other mounts may need folders in them
-            listed += ("sealed", "", "", target)
-        (_home(name) / "mounts").write_text("".join(f"{text}\0" for text in listed))
+            fields += ("sealed", "", "", target)
+        (_home(name) / "mounts").write_text("".join(f"{text}\0" for text in fields))
 
     def forget(self, name: str) -> None:
-        """Empty the folders that lie in memory."""
+        """Empty the container's tmpfs mounts."""
         for mount in (each for each in self.mounts if each.kind == "memory"):
             for entry in sorted(_place(name, mount, {}).iterdir()):
-                with suppress(OSError):  # another mount lies there
+                with suppress(OSError):  # The entry may be a mount point.
                     shutil.rmtree(entry) if entry.is_dir() and not entry.is_symlink() else entry.unlink()
 
     def words(self, name: str, command: Sequence[str]) -> list[str]:
-        """The command that runs this one in the container."""
+        """Wrap `command` so that it runs in the container."""
         return [*self.entry, f"--root={_home(name) / 'mounts'}", "--", *command]
 
     def server_words(self, name: str) -> list[str]:
-        """The command of a server. `env` drops the search paths of this machine that the tracer adds."""
+        """Return the server's command line. `env` removes the host search paths that the tracer adds."""
         foreign = sorted({each for names in SEARCH_PATHS.values() for each in names} - set(self.environment))
         return ["/usr/bin/env", *(f"--unset={each}" for each in foreign), *self.words(name, self.command)]
 
@@ -83,7 +84,10 @@ class Container:
 
 
 def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -> Container:
-    """`shared` are mounts of other containers that it gets too. Raises UsageError for a user that the image lacks."""
+    """Combine a service with its image and the `shared` mounts of other containers.
+
+    Raises UsageError for an unknown user or an unreadable volume.
+    """
     entrypoint = image.entrypoint if service.entrypoint is None else service.entrypoint
     usual = image.command if service.entrypoint is None else ()
     working_dir = os.path.normpath(os.path.join("/", service.working_dir or image.working_dir))
@@ -106,7 +110,7 @@ def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -
 
 
 def mark(name: str, step: str) -> Path:
-    """The file that says that a container has taken this step."""
+    """Return the marker file that records that a container has completed `step`."""
     return _home(name) / step
 
 
@@ -115,24 +119,24 @@ def _home(name: str) -> Path:
 
 
 def _place(name: str, mount: Mount, disks: Mapping[str, str]) -> Path:
-    """The place of a mount's files in the workspace. The directory of a server is its simulated disk."""
+    """Return the workspace path of a mount's files. A server's directory is its simulated disk."""
     if mount.name == OWN:
-        place = file_name(mount.target)
-        return WORKSPACE / name / place if mount.kind == "disk" else _home(name) / f"at-{place}"
+        basename = file_name(mount.target)
+        return WORKSPACE / name / basename if mount.kind == "disk" else _home(name) / f"at-{basename}"
     return WORKSPACE / disks.get(mount.name, "shared-volumes") / file_name(mount.name)
 
 
-def _make(mount: Mount, place: Path) -> None:
-    place.parent.mkdir(parents=True, exist_ok=True)
+def _make(mount: Mount, path: Path) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
     try:
         if mount.kind == "text":
-            place.write_text(mount.source)
+            path.write_text(mount.source)
         elif mount.kind == "file":
-            shutil.copy2(mount.source, place)
-        elif mount.source and not (place.exists() and any(place.iterdir())):
-            shutil.copytree(mount.source, place, symlinks=True, dirs_exist_ok=True)
+            shutil.copy2(mount.source, path)
+        elif mount.source and not (path.exists() and any(path.iterdir())):
+            shutil.copytree(mount.source, path, symlinks=True, dirs_exist_ok=True)
         else:
-            place.mkdir(exist_ok=True)
+            path.mkdir(exist_ok=True)
     except OSError as error:
         raise ContractError(f"the files for {mount.target} cannot be copied: {error}") from None
 
@@ -144,7 +148,7 @@ def _unshare() -> str:
 
 
 def _account(image: Image, written: str) -> tuple[int, int, str]:
-    """The user, the group and the home folder for `USER`, as in `redis`, `1000` or `app:staff`."""
+    """Resolve a `USER` value such as `redis`, `1000` or `app:staff` to (uid, gid, home folder)."""
     user, _, group = written.partition(":")
     account = _row(image, "passwd", user or "0") or ["", "", user or "0", "0", "", "/"]
     ids = account[2], (_row(image, "group", group) or ["", "", group])[2] if group else account[3]
@@ -154,10 +158,10 @@ def _account(image: Image, written: str) -> tuple[int, int, str]:
     return user_id, group_id, "".join(account[5:6])
 
 
-def _row(image: Image, table: str, wanted: str) -> list[str]:
+def _row(image: Image, table: str, name_or_id: str) -> list[str]:
     """The row of /etc/passwd or /etc/group with this name or number; [] if there is none."""
     with suppress(OSError):
         for line in inside(Path(image.root or "/"), f"/etc/{table}").read_text(errors="replace").splitlines():
-            if len(row := line.split(":")) > 3 and wanted in (row[0], row[2]):
+            if len(row := line.split(":")) > 3 and name_or_id in (row[0], row[2]):
                 return row
     return []

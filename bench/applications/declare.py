@@ -1,4 +1,4 @@
-"""Declares a compose file and its test programs as a system of the world of databases."""
+"""Builds a `System` from a compose file and its test programs."""
 
 import hashlib
 import re
@@ -58,7 +58,7 @@ class _Found:
 
 
 def system_of(name: str, options: Mapping[str, str], workload: str | None) -> System:
-    """The system in a compose file, for a test with these options and this workload. Raises UsageError."""
+    """Return the system of a compose file for these options and this workload. Raises UsageError."""
     path, _, choice = name.partition("#")
     with at_key(path):
         found = _find(Path(path), options)
@@ -68,7 +68,7 @@ def system_of(name: str, options: Mapping[str, str], workload: str | None) -> Sy
 
 
 def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
-    """A short hash of each thing besides the compose file on which a run depends, by its name."""
+    """Return short hashes of the test programs, images and service settings, keyed by description."""
     found = _find(Path(name.partition("#")[0]), options)
     programs = {name: each.file for template in found.templates.values() for name, each in template.items()}
     hashes = {name: _hash(file.read_bytes()) for name, file in programs.items()}
@@ -104,8 +104,8 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
 
 
 def _image_of(service: Service, project: Project) -> Image:
-    given = project.settings.images
-    archives = [project.folder / each for each in ([given] if isinstance(given, str) else given)]
+    paths = project.settings.images
+    archives = [project.folder / each for each in ([paths] if isinstance(paths, str) else paths)]
     names = _names_of_image(service, project)
     if image := next(filter(None, (stored(name, archives) for name in names)), None):
         return image
@@ -139,9 +139,9 @@ def _with_tests(found: _Found, chosen: str) -> System:
 
 def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
     served = next((name for name, included in INCLUDED.items() if workload in included), workload)
-    client, asked = client_for(served, found.project.services, choice)
+    client, targets = client_for(served, found.project.services, choice)
     plain, bundled = _application(found, {}), client_named(client)
-    servers = {plain.parts[name].group for name in asked}
+    servers = {plain.parts[name].group for name in targets}
     groups = {name: replace(each, clients=name in servers) for name, each in plain.groups.items()}
     application = WithBundledClient(**vars(replace(plain, groups=groups)), client=client)
     options = {**_options_of(found), **{name: bundled.system.options[name] for name in bundled.options}}
@@ -187,7 +187,7 @@ def _application(found: _Found, template: Template) -> Application:
             )
             jobs[""].append(name)
             continue
-        # An image may name ports that this service does not open, as that of a worker does.
+        # An image may expose ports that this service never opens, for example if it is a worker.
         is_server = image.server or (name in needed and service.build is None)
         group = _group_name(name, services)
         ports = service.ports or (image.ports if is_server else ())
@@ -209,7 +209,7 @@ def _application(found: _Found, template: Template) -> Application:
 
 
 def _group_name(service: str, services: Collection[str]) -> str:
-    """The name of the service, unless no group can have that."""
+    """Return the service name, prefixed with `the-` if it is not a valid group name."""
     if not re.fullmatch(r"[\w.-]+", service, re.ASCII):
         raise UsageError(f"services: {service!r} is not a valid service name: use letters, digits and dashes")
     name = service if re.match(r"[A-Za-z].", service) and service not in (SERVER, CLIENTS) else f"the-{service}"
@@ -242,7 +242,7 @@ def _group(service: Service, image: Image, waits: bool) -> Group:
 
 
 def _limits(found: _Found) -> Iterator[str]:
-    """How the run differs from `docker compose up`."""
+    """Yield notes on how the run differs from `docker compose up`."""
     services = found.project.services
     by_origin: dict[str, list[str]] = {}
     for name, image in found.images.items():
@@ -263,7 +263,7 @@ def _limits(found: _Found) -> Iterator[str]:
 
 
 def _untested(found: _Found, chosen: str) -> Iterator[str]:
-    """The tests that a user may count on, and that do not run."""
+    """Yield notes on tests that the user may expect to run, but that do not."""
     if strays := strays_in(found.project.tests):
         yield f"not run, because the name has no prefix such as {EVENTUALLY}: {', '.join(strays)}"
     for name, template in found.templates.items():

@@ -1,4 +1,4 @@
-"""Runs a program in a container to its end, from a worker, and hands its assertions on to the bench."""
+"""Runs a container program to completion in a worker, and forwards its assertions to the bench."""
 
 import json
 import os
@@ -25,30 +25,30 @@ OUTPUT_FOLDER: Final = "ANTITHESIS_OUTPUT_DIR"
 """Programs without an SDK write their assertions to the file sdk.jsonl in this folder."""
 VIOLATION: Final = "VIOLATION"
 LOOK: Final = 0.1
-"""Seconds between two looks at a lifeline."""
+"""Seconds between checks that the `lifeline` file still exists."""
 LONGEST: Final = 1 << 16
-"""Bytes that are kept of the end of an output."""
+"""Output is truncated to its last `LONGEST` characters."""
 _NOT_FOUND: Final = re.compile(r"^\S+: (line )?\d+: \S+: (command )?not found$", re.MULTILINE)
-"""A shell says this of a missing program. In a pipe, the exit code may not show it."""
+"""The shell's error for a missing program. In a pipeline, the exit code may not reveal it."""
 
 
 @dataclass(frozen=True)
 class Ending:
-    """The exit code of a program, which is None if its time ran out, and the end of its output."""
+    """A program's exit code (None if it was killed before it finished) and the tail of its output."""
 
     code: int | None
     output: str
 
     @property
     def missing(self) -> str:
-        """The complaint about a program that could not be started; "" if there is none."""
+        """The error message if a program could not be started, or ""."""
         if found := _NOT_FOUND.search(self.output):
             return found[0]
         return self.sentence if self.code in (126, 127) else ""
 
     @property
     def sentence(self) -> str:
-        """How it ended, with its last lines."""
+        """The exit status and the last lines of output."""
         how = CUT_SHORT if self.code is None else f"exit code {self.code}"
         return ": ".join(filter(None, (how, " | ".join(self.output.strip().splitlines()[-3:])[-300:])))
 
@@ -62,9 +62,10 @@ def execute(
     must_pass: bool = False,
     lifeline: Path | None = None,
 ) -> Ending:
-    """Run a program for at most so long. Each line of its output that begins with VIOLATION is a broken assertion.
+    """Run a program for at most `seconds`. It is also killed when the file `lifeline` is deleted.
 
-    So is its failure, if it `must_pass`. It is killed as soon as the file `lifeline` is gone.
+    Each output line that starts with VIOLATION counts as a failed assertion. With `must_pass`, so does a nonzero exit
+    code.
     """
     folder = WORKSPACE / "containers" / f"output.{os.getpid()}"
     folder.mkdir(exist_ok=True)
@@ -88,7 +89,7 @@ def execute(
 def _run(
     words: Sequence[str], variables: Mapping[str, str], seconds: float, lifeline: Path | None
 ) -> tuple[int | None, str]:
-    """Children that the program leaves behind may go on, unless its time runs out."""
+    """Return the exit code and output. Child processes keep running unless the program has to be killed."""
     process = subprocess.Popen(
         words,
         env=variables,
@@ -115,7 +116,7 @@ def _run(
 
 
 def _ready(watched: list[int], end: float, lifeline: Path | None) -> list[int]:
-    """The descriptors that can be read; none if the program has to end."""
+    """Wait for readable descriptors. Return [] on timeout or if `lifeline` was deleted."""
     while lifeline is None or lifeline.exists():
         left = max(0.0, end - time.monotonic())
         wait = left if lifeline is None else min(left, LOOK)
@@ -125,7 +126,7 @@ def _ready(watched: list[int], end: float, lifeline: Path | None) -> list[int]:
 
 
 def _whole_lines(file: Path) -> list[bytes]:
-    """A kill may have cut the last line. One that only lacks its newline counts."""
+    """Return the lines of a JSONL file. Drop the last if a kill truncated it, unless it only lacks its newline."""
     *lines, last = file.read_bytes().split(b"\n")
     with suppress(ValueError):
         json.loads(last)

@@ -6,11 +6,10 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Image:
-    """`root` is the folder with its files. Without one, the files of this machine stand in for them.
+    """An image unpacked at `root`, or without `root` a fallback that uses the host's files.
 
-    Such a stand-in may have `copies`: for a place in the container, the path of this machine that is copied there.
-    It may also have a `server`, the name of the installed program that its entry point starts. `origin` ends the
-    sentence "the service runs …", and `digest` tells the image from others.
+    A fallback may have `copies`, which maps container paths to host paths, and a `server`, the installed program that
+    its entry point starts. `origin` completes the sentence "the service runs …". `digest` identifies the image.
     """
 
     origin: str

@@ -1,4 +1,4 @@
-"""The stand-ins for images that are not here: installed servers, and a project's own files on this machine."""
+"""Fallbacks for unavailable images: installed servers, or the project's files run with host programs."""
 
 import json
 import os
@@ -21,7 +21,7 @@ from .variables import filled
 
 ENTRY_POINTS: Final = Path(__file__).parent / "entry_points"
 RUNTIMES: Final = re.compile(r"alpine|bash|busybox|curl|debian|golang|node|openjdk|perl|php|python|ruby|ubuntu")
-"""Images that only bring programs, which this machine may have too."""
+"""Images that only provide tools or a language runtime, which the host may have too."""
 SERVERS: Final[Mapping[str, tuple[str, int, str]]] = {
     "redis": ("redis-server", 6379, "/data"),
     "valkey": ("valkey-server", 6379, "/data"),
@@ -32,11 +32,11 @@ SERVERS: Final[Mapping[str, tuple[str, int, str]]] = {
 }
 """For the name of an image: the installed program, its port, and its volume."""
 _PUBLISHERS: Final = re.compile(r"(docker\.io/)?(library/|valkey/)?|quay\.io/coreos/|gcr\.io/etcd-development/")
-"""Images of others with the same names, such as bitnami/redis, have other settings."""
+"""Official publishers. Images such as bitnami/redis have the same name but different settings."""
 
 
 def stand_in(service: Service) -> Image:
-    """The stand-in for the image of a service. Raises UsageError if there is none."""
+    """Return the fallback for a service's image. Raises UsageError if there is none."""
     if service.build is not None:
         return _project(service.build, service.working_dir)
     publisher, slash, name = service.image.partition("@")[0].rpartition("/")
@@ -62,13 +62,13 @@ def stand_in(service: Service) -> Image:
 
 
 def program_of(server: str) -> Program:
-    """Where the program of a stand-in is looked for."""
+    """Return the search locations and installation hint for a fallback server."""
     places = [f"/usr/lib/postgresql/{version}/bin/{server}" for version in range(20, 9, -1) if server == "postgres"]
     return Program(install="install it, or get its image with `docker compose pull`", places=places)
 
 
 def _project(build: Build, working_dir: str) -> Image:
-    """A copy of the folder is the working directory. The Dockerfile gives settings and places, but nothing is built."""
+    """Approximate an image without building it: copy the build context, and read settings from the Dockerfile."""
     if not os.path.isdir(build.context):
         raise UsageError(
             f"build: {build.context} is not a directory, and no image was built: run `docker compose build`"
@@ -126,7 +126,7 @@ def _after(image: Image, instruction: str, argument: str, context: str) -> Image
 
 
 def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, str]]:
-    """The targets and the sources of a COPY. A folder that is there already keeps its files, and gets further ones."""
+    """Yield the (target, source) pairs of a COPY. An existing folder is merged into, not replaced."""
 
     def is_there(folder: str) -> bool:
         return folder in (image.working_dir, *image.copies) or os.path.isdir(folder)

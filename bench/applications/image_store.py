@@ -82,14 +82,14 @@ def _reading(what: str) -> Iterator[None]:
 
 @lru_cache
 def _digests(path: Path, modified: int) -> dict[str, str]:
-    """The digests of an archive's images by their names. The time is an argument so that a new file is read again."""
+    """Map an archive's image names to digests. `modified` only serves as a cache key."""
     with tarfile.open(path) as archive:
         tags = [(tag, digest) for digest, each in entries_of(archive).items() for tag in each.repo_tags or ()]
     return {name: digest for tag, digest in tags for name in spellings_of(tag)}
 
 
 def _unpacked(path: Path, digest: str, is_only: bool = False) -> Path:
-    """The folder of an image. Other processes may unpack it at the same time, so it gets its name last."""
+    """Unpack an image into the cache, and return its folder. The final rename makes concurrent unpacking safe."""
     folder = _cache() / digest
     if not folder.exists():
         with tarfile.open(path) as archive, TemporaryDirectory(dir=folder.parent) as temporary:
@@ -106,17 +106,17 @@ def _unpacked(path: Path, digest: str, is_only: bool = False) -> Path:
 
 @lru_cache
 def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Sequence[str], str] | None:
-    """The command of the engine that has the image, and the image's id. `host` is the value of DOCKER_HOST.
+    """Return the command of the engine that has the image, and the image id. `host` is the value of DOCKER_HOST.
 
-    Each engine is asked once, so that all seeds get the same image.
+    The result is cached, so that all seeds use the same image.
     """
     options = {"docker": (), "podman": ("--url", host) if host else ()}  # Podman does not read the variable.
     programs = {each: shutil.which(each, path=search_path) for each in options}
     for engine in [(program, *options[each]) for each, program in programs.items() if program]:
         with suppress(UsageError):
-            answer = output_of((*engine, "image", "inspect", "--format={{.Id}}", "--", name)).decode()
-            if found := re.search(r"[0-9a-f]{64}", answer):
-                return engine, found[0]
+            output = output_of((*engine, "image", "inspect", "--format={{.Id}}", "--", name)).decode()
+            if image_id := re.search(r"[0-9a-f]{64}", output):
+                return engine, image_id[0]
     return None
 
 

@@ -1,4 +1,4 @@
-"""The keys of a service in a compose file: the forms of those that are simulated, and the fate of all others."""
+"""The service keys of a compose file: schemas for the simulated ones, and which others are ignored or rejected."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -28,7 +28,7 @@ OWN_NAMESPACES: Final = {
     "ipc": ("private", "shareable", "host"),
     "pid": ("host",),
 }
-"""With these values, a service shares nothing with another one. So they are only not applied."""
+"""These values share nothing with another service, so they are ignored instead of rejected."""
 ONLY_BY_COMPOSE: Final = "requires Docker Compose: install it, or inline the referenced content"
 REFUSED: Final = {
     "extends": ONLY_BY_COMPOSE,
@@ -103,14 +103,14 @@ class Network(Struct, frozen=True):
 
 
 class Granted(Struct, frozen=True):
-    """A secret or a config, as a service names it."""
+    """A service's reference to a secret or config."""
 
     source: str
     target: str = ""
 
 
 class Secret(Struct, frozen=True):
-    """A secret or a config, as the top of the file defines it."""
+    """The top-level definition of a secret or config."""
 
     file: str = ""
     environment: str = ""
@@ -156,20 +156,20 @@ class Keys(Struct, frozen=True):
 
 
 def converted(data: Any, form: type[T]) -> T:
-    """The data in this form. Raises UsageError with the key that does not fit."""
+    """Convert `data` to the type `form`. Raises UsageError that names the invalid key."""
     try:
         return msgspec.convert(data, form, strict=False)
     except msgspec.ValidationError as error:
-        problem, _, place = str(error).partition(" - at `$")
-        raise UsageError(f"{place.strip('.`')}: {problem}" if place else problem) from None
+        problem, _, location = str(error).partition(" - at `$")
+        raise UsageError(f"{location.strip('.`')}: {problem}" if location else problem) from None
 
 
 def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
-    """The simulated keys, the names of those that are not applied, and a refusal for each other key."""
-    given = {key: value for key, value in written.items() if value is not None}
-    keys, not_applied, refusals = converted(given, Keys), [], []
-    for key in (each for each in _other_keys(given) if not READ_ELSEWHERE.fullmatch(each)):
-        if NOT_APPLIED.fullmatch(key) or given.get(key) in OWN_NAMESPACES.get(key, ()):
+    """Return the simulated keys, the names of ignored keys, and an error message for each rejected key."""
+    non_null = {key: value for key, value in written.items() if value is not None}
+    keys, not_applied, refusals = converted(non_null, Keys), [], []
+    for key in (each for each in _other_keys(non_null) if not READ_ELSEWHERE.fullmatch(each)):
+        if NOT_APPLIED.fullmatch(key) or non_null.get(key) in OWN_NAMESPACES.get(key, ()):
             not_applied.append(key)
         else:
             reason = REFUSED.get(key, "is not a known key: check its spelling, or remove it")

@@ -17,7 +17,7 @@ WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
 ZSTD: Final = b"\x28\xb5\x2f\xfd"
 MOST_LINKS: Final = 40
-"""Linux follows as many symbolic links in one path."""
+"""Linux's limit on symbolic links in one path."""
 
 
 def unpack(layer: IO[bytes], root: Path) -> None:
@@ -38,21 +38,21 @@ def unpack(layer: IO[bytes], root: Path) -> None:
 
 
 def inside(root: Path, path: str | PurePosixPath) -> Path:
-    """The real place of a path, for a program whose root folder is `root`. No link leads out of it."""
-    place, parts, links = root, list(PurePosixPath(path).parts), 0
+    """Resolve `path` as if chrooted to `root`. Symbolic links cannot escape it."""
+    resolved, parts, links = root, list(PurePosixPath(path).parts), 0
     while parts:
         part = parts.pop(0)
         if part.startswith("/"):
-            place = root
+            resolved = root
         elif part == "..":
-            place = place if place == root else place.parent
-        elif os.path.islink(place / part):
+            resolved = resolved if resolved == root else resolved.parent
+        elif os.path.islink(resolved / part):
             if (links := links + 1) > MOST_LINKS:
                 raise UsageError(f"symbolic link loop in {path}")
-            parts[:0] = PurePosixPath(os.readlink(place / part)).parts
+            parts[:0] = PurePosixPath(os.readlink(resolved / part)).parts
         else:
-            place /= part
-    return place
+            resolved /= part
+    return resolved
 
 
 def _unpack_zstd(layer: IO[bytes], root: Path) -> None:
@@ -84,31 +84,31 @@ def _white_out(root: Path, path: PurePosixPath) -> None:
             _remove(hidden)
 
 
-def _add(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, place: Path) -> None:
-    place.parent.mkdir(parents=True, exist_ok=True)
-    if not (member.isdir() and _is_folder(place)):
-        _remove(place)
+def _add(archive: tarfile.TarFile, member: tarfile.TarInfo, root: Path, target: Path) -> None:
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if not (member.isdir() and _is_folder(target)):
+        _remove(target)
     if member.isdir():
-        place.mkdir(exist_ok=True)
-        place.chmod(member.mode & 0o1777 | 0o700)
+        target.mkdir(exist_ok=True)
+        target.chmod(member.mode & 0o1777 | 0o700)
     elif member.issym():
-        place.symlink_to(member.linkname)
+        target.symlink_to(member.linkname)
     elif member.islnk():
         other = _path_of(member.linkname)
-        os.link(inside(root, other.parent) / other.name, place, follow_symlinks=False)
+        os.link(inside(root, other.parent) / other.name, target, follow_symlinks=False)
     elif content := member.isfile() and archive.extractfile(member):
-        with place.open("xb") as file:
+        with target.open("xb") as file:
             shutil.copyfileobj(content, file)
-        place.chmod(member.mode & 0o777 | 0o400)
-        os.utime(place, (member.mtime, member.mtime))
+        target.chmod(member.mode & 0o777 | 0o400)
+        os.utime(target, (member.mtime, member.mtime))
 
 
-def _is_folder(place: Path) -> bool:
-    return not place.is_symlink() and place.is_dir()
+def _is_folder(path: Path) -> bool:
+    return not path.is_symlink() and path.is_dir()
 
 
-def _remove(place: Path) -> None:
-    if _is_folder(place):
-        shutil.rmtree(place)
+def _remove(path: Path) -> None:
+    if _is_folder(path):
+        shutil.rmtree(path)
     else:
-        place.unlink(missing_ok=True)
+        path.unlink(missing_ok=True)

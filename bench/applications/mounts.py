@@ -1,4 +1,4 @@
-"""Decides which files a container has. No write of a container reaches an image, or a folder of the user."""
+"""Computes a container's mounts. Its writes never modify an image or the user's folders."""
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,7 +19,7 @@ OF_THE_RUN: Final = ("/dev", "/proc", "/sys")
 LOCAL: Final = ("ext4", "xfs", "btrfs", "f2fs", "tmpfs", "overlay")
 """The file systems on which an overlay is known to work."""
 OWN: Final = ""
-"""In place of a name: each replica of the service has one for itself."""
+"""The name of a mount that is private to each replica."""
 
 
 class Mount(NamedTuple):
@@ -42,7 +42,7 @@ class Mount(NamedTuple):
 
 
 def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable[Mount]) -> list[Mount]:
-    """The mounts of a service's containers. Each comes after those that it covers."""
+    """Return the mounts of a service's containers, parents before nested mounts."""
     volumes = {target: Volume("volume", OWN, target) for target in image.volumes}
     is_mounted = any(_is_below(working_dir, each) for each in (*volumes, *(each.target for each in service.volumes)))
     if image.root and not is_mounted and not _has_files(_content(image, working_dir)):
@@ -55,13 +55,13 @@ def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable
     mounts |= {each.target: each for each in shared}
     mounts |= {target: _mount_of(volume, image) for target, volume in volumes.items()}
     mounts.setdefault("/dev/shm", Mount("memory", "", "/dev/shm"))
-    wanted = [*mounts.values(), Mount("folder", "", working_dir)]
-    base = [Mount("copy", image.root, "/")] if image.root else list(_this_machine(wanted))
-    return sorted([*base, *_of_the_run(), *wanted], key=lambda each: len(PurePosixPath(each.target).parts))
+    requested = [*mounts.values(), Mount("folder", "", working_dir)]
+    base = [Mount("copy", image.root, "/")] if image.root else list(_this_machine(requested))
+    return sorted([*base, *_of_the_run(), *requested], key=lambda each: len(PurePosixPath(each.target).parts))
 
 
 def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
-    """The server on whose disk each named volume lies. A volume that several servers share is on none of them."""
+    """Map each named volume to the server that stores it. Volumes shared by several servers are omitted."""
     users: dict[str, list[str]] = {}
     for server, mounts in servers.items():
         for name in {each.name for each in mounts if each.kind == "disk"}:
@@ -70,12 +70,12 @@ def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
 
 
 def bound_below(folder: str, mounts: Iterable[Mount]) -> list[Mount]:
-    """The mounts of bound paths in this folder, each at that path. Tests so see the files that services write there."""
+    """Return the bind mounts from under `folder`, remounted at their host paths so that tests see services' writes."""
     return [each._replace(target=each.name) for each in mounts if _is_below(each.name, folder)]
 
 
 def file_name(text: str) -> str:
-    """A name for a file that stands for this path or name."""
+    """Encode a path or volume name as a file name."""
     return quote(text.strip("/").replace("/", "+"), safe="+")[-200:]
 
 
@@ -96,7 +96,7 @@ def _mount_of(volume: Volume, image: Image) -> Mount:
 
 
 def _content(image: Image, target: str) -> str:
-    """The place of the image's own files at this path; "" if it has none."""
+    """Return the host path of the image's files at `target`, or ""."""
     if image.root:
         return str(inside(Path(image.root), target))
     home = max((each for each in image.copies if _is_below(target, each)), key=len, default="")
@@ -118,12 +118,12 @@ def _of_the_run() -> Iterator[Mount]:
     yield from (Mount("link", f"/proc/self/fd{end}", f"/dev/{name}") for name, end in STREAMS.items())
 
 
-def _this_machine(wanted: Sequence[Mount]) -> Iterator[Mount]:
-    """The folders of this machine, with room for further mounts. They are copies if possible, or else read-only."""
+def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
+    """Mount the host's folders, as copies or else read-only, leaving room for the requested mounts."""
     temporary = [each for each in ("/tmp", "/var/tmp") if os.path.realpath(each) == each and os.path.isdir(each)]
     covered = [*OF_THE_RUN, "/run", *temporary]
-    covers = [*covered, *(each.target for each in wanted if each.kind != "folder")]
-    missing = [os.path.realpath(each.target) for each in wanted if not _fits(each)]
+    covers = [*covered, *(each.target for each in requested if each.kind != "folder")]
+    missing = [os.path.realpath(each.target) for each in requested if not _fits(each)]
     missing = [path for path in missing if not any(path.startswith(f"{each}/") for each in covers)]
     systems = _file_systems()
 
@@ -158,23 +158,23 @@ def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
 
 
 def _protected(folder: str, systems: Mapping[str, str]) -> Mount:
-    """The mount of a folder of this machine through which no write reaches that folder."""
+    """Mount a host folder so that writes cannot modify it."""
     return Mount("copy" if _can_be_copied(folder, systems) else "readonly", folder, folder)
 
 
 def _file_systems() -> dict[str, str]:
-    """The type of each mounted file system, by its place."""
+    """Map each mount point to its file system type."""
     rows = (line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines())
-    return {place.replace(r"\040", " "): kind for _, place, kind, *_ in rows}
+    return {mount_point.replace(r"\040", " "): kind for _, mount_point, kind, *_ in rows}
 
 
 def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
-    """Without root, no overlay can lie on a folder that has mounts below it."""
-    if any(place.startswith(f"{folder}/") for place in systems) or not os.access(folder, os.R_OK | os.X_OK):
+    """Return whether the folder supports an overlay. Without root, it must not contain mount points."""
+    if any(mount_point.startswith(f"{folder}/") for mount_point in systems) or not os.access(folder, os.R_OK | os.X_OK):
         return False
     return systems.get(max((each for each in systems if _is_below(folder, each)), key=len, default="")) in LOCAL
 
 
 def _fits(mount: Mount) -> bool:
-    """Whether this machine has a file or a folder on which the mount can lie."""
+    """Return whether the host has a file or folder that can serve as the mount point."""
     return (os.path.isfile if mount.kind in ("file", "text") else os.path.isdir)(mount.target)

@@ -1,4 +1,4 @@
-"""A service of a compose file, in one form, however the file writes it."""
+"""Normalizes the different syntaxes of a compose service into a `Service`."""
 
 import os
 import posixpath
@@ -60,7 +60,7 @@ class Volume:
 
 @dataclass(frozen=True)
 class Service:
-    """`command`, `entrypoint` and `health` are None where the image decides. `hosts` are the names that lead to it."""
+    """A service. `command`, `entrypoint` and `health` are None to use the image's. `hosts` are its DNS names."""
 
     name: str
     image: str = ""
@@ -82,7 +82,7 @@ class Service:
     faults: tuple[str, ...] = ()
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
-    """The keys that it has, and that the simulator does not apply."""
+    """The keys that the simulator ignores."""
     obstacles: tuple[str, ...] = ()
     """The reasons why it cannot be simulated."""
     hostname: str = ""
@@ -95,7 +95,7 @@ class Service:
 def service_of(
     name: str, written: Mapping[str, Any], top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]
 ) -> Service:
-    """The service with these keys, in a file in `folder` with the keys `top`. Raises UsageError, with the key."""
+    """Parse the service keys `written`. `top` is the whole compose document. Raises UsageError that names the key."""
     keys, not_applied, obstacles = keys_of(written)
     if not keys.image and keys.build is None:
         raise UsageError("; ".join(obstacles) or "the service has neither `image` nor `build`: add one")
@@ -154,15 +154,15 @@ def service_of(
 
 
 def environment_of(written: Variables, variables: Mapping[str, str], earlier: Mapping[str, str] = {}) -> dict[str, str]:
-    """The variables of a key `environment`. One without a value gets it from `variables`, or is left out."""
+    """Parse an `environment` key. A variable without a value is looked up in `variables`, or omitted."""
     if isinstance(written, list):
         written = {name: value if sign else None for name, sign, value in (each.partition("=") for each in written)}
-    found = {name: variables.get(name) if value is None else value for name, value in written.items()}
-    return {name: value for name, value in sorted({**earlier, **found}.items()) if value is not None}
+    resolved = {name: variables.get(name) if value is None else value for name, value in written.items()}
+    return {name: value for name, value in sorted({**earlier, **resolved}.items()) if value is not None}
 
 
 def health_command(test: Words) -> tuple[str, ...] | None:
-    """The command of a health check, as a compose file or an image gives it; () if it is switched off."""
+    """Return the command of a health check: () if it is disabled, or None if it is unspecified."""
     match test:
         case None | []:
             return None
@@ -194,7 +194,7 @@ def signal_of(written: str) -> int:
 
 
 def _seconds(key: str, written: str) -> float:
-    """The length of a time in the notation of Go, such as `1m30s`."""
+    """Parse a Go duration such as `1m30s`."""
     part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNITS)})"
     if not re.fullmatch(f"0|({part})+", written):
         raise UsageError(f"{key}: {written!r} is not a valid duration: use a form such as 1m30s")

@@ -1,4 +1,4 @@
-"""Collects all that keeps the services of a compose file from running, so that a user sees it at once."""
+"""Collects the setup errors of all services in a compose file, to report them together."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -7,11 +7,11 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 WITHOUT: Final = "without"
-"""The option that names the services to leave out, with commas."""
+"""The option that lists the services to exclude, separated by commas."""
 
 
 class Obstacles:
-    """`left_out` are the services that the user has left out already."""
+    """Setup errors by service. `left_out` lists the services that the user has already excluded."""
 
     def __init__(self, left_out: list[str]) -> None:
         self.left_out = left_out
@@ -23,14 +23,14 @@ class Obstacles:
 
     @contextmanager
     def of(self, service: str) -> Iterator[None]:
-        """Note a UsageError, and go on after the block."""
+        """Record and suppress a UsageError raised in the block."""
         try:
             yield
         except UsageError as error:
             self.add(service, str(error))
 
     def require_none(self) -> None:
-        """Raises UsageError with all of them."""
+        """Raise one UsageError that lists all recorded errors, if there are any."""
         if names := sorted(self._found):
             reasons = "; ".join(f"services.{name}: {reason}" for name in names for reason in self._found[name])
             option = f"-o {WITHOUT}={','.join((*self.left_out, *names))}"

@@ -19,12 +19,12 @@ HELPER: Final = "helper_"
 IN_CONTAINERS: Final = "/opt/antithesis/test/v1"
 """The folder of the templates in the container of a service."""
 ON_THIS_MACHINE: Final = ""
-"""In place of a service: the container of the tests that lie beside the compose file."""
+"""The pseudo-service that runs the tests stored next to the compose file."""
 
 
 @dataclass(frozen=True)
 class TestProgram:
-    """A program at `path` in the container of a `service`. `file` is its place on this machine."""
+    """A program at `path` in the container of `service`. `file` is its host path."""
 
     service: str
     path: str
@@ -32,7 +32,7 @@ class TestProgram:
 
 
 Template = Mapping[str, TestProgram]
-"""Test programs by their names, in the order of these."""
+"""Test programs, keyed and sorted by name."""
 
 
 def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str, Template]:
@@ -40,7 +40,7 @@ def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str,
 
     The folder may be a template itself. Raises UsageError for a test program that cannot be run.
     """
-    found: dict[str, dict[str, TestProgram]] = {}
+    templates: dict[str, dict[str, TestProgram]] = {}
     for template, program in (
         *_in_folder(folder),
         *(each for name in containers for each in _in_service(name, containers)),
@@ -48,9 +48,9 @@ def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str,
         name = PurePosixPath(program.path).name
         if not os.access(program.file, os.X_OK):
             raise UsageError(f"the test {program.path} cannot be run: make it executable with `chmod +x`")
-        programs = found.setdefault(template, {})
+        programs = templates.setdefault(template, {})
         programs[f"{name} in {program.service}" if name in programs else name] = program
-    return {name: dict(sorted(programs.items())) for name, programs in sorted(found.items())}
+    return {name: dict(sorted(programs.items())) for name, programs in sorted(templates.items())}
 
 
 def named(template: Template, *prefixes: str) -> list[str]:
@@ -84,14 +84,14 @@ def _is_test(template: str, name: str, file: Path) -> bool:
 
 
 def _names_in(container: Container, folder: str) -> list[str]:
-    place = _place_of(container, folder)
+    host_path = _place_of(container, folder)
     targets = (PurePosixPath(each.target) for each in container.mounts)
     mounted = {each.relative_to(folder).parts[0] for each in targets if PurePosixPath(folder) in each.parents}
-    return sorted({*mounted, *(os.listdir(place) if place and place.is_dir() else ())})
+    return sorted({*mounted, *(os.listdir(host_path) if host_path and host_path.is_dir() else ())})
 
 
 def _place_of(container: Container, path: str) -> Path | None:
-    """The place on this machine of a file that the container gets from its image or from a bound folder."""
+    """Return the host path of a container file that comes from the image or a bind mount."""
     mounts = (each for each in reversed(container.mounts) if each.kind != "folder")
     mount = next(each for each in mounts if PurePosixPath(path).is_relative_to(each.target))
     if mount.kind not in ("copy", "disk", "file") or not mount.source:

@@ -18,7 +18,7 @@ _ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "$": "$$", '"': '"', "\\": "
 
 
 def filled(data: Any, variables: Mapping[str, str]) -> Any:
-    """The data with `$NAME` and `${NAME:-default}` replaced in all its values. Raises UsageError for `${NAME:?}`."""
+    """Substitute `$NAME` and `${NAME:-default}` in all values. Raises UsageError for an unset `${NAME:?}`."""
     if isinstance(data, dict):
         return {key: filled(value, variables) for key, value in data.items()}
     if isinstance(data, list):
@@ -63,21 +63,21 @@ def defined_in(path: Path, known: Mapping[str, str], *, is_raw: bool = False) ->
 
 def _up_to_closing_brace(text: str) -> tuple[str, str]:
     depth = 1
-    for place, letter in enumerate(text):
+    for index, letter in enumerate(text):
         depth += (letter == "{") - (letter == "}")
         if not depth:
-            return text[:place], text[place + 1 :]
+            return text[:index], text[index + 1 :]
     raise UsageError(f"${{{text} has no closing brace: add it, or write $$ for a dollar sign")
 
 
 def _value_of(inner: str, variables: Mapping[str, str]) -> str:
-    found = _BRACED.fullmatch(inner)
-    if found is None:
+    parts = _BRACED.fullmatch(inner)
+    if parts is None:
         raise UsageError(f"${{{inner}}} is not a valid variable: write $$ for a dollar sign")
-    name, sign = found["name"], found["sign"]
-    is_set = bool(variables.get(name)) if found["colon"] else name in variables
+    name, sign = parts["name"], parts["sign"]
+    is_set = bool(variables.get(name)) if parts["colon"] else name in variables
     if sign == ("+" if is_set else "-"):
-        return str(filled(found["word"], variables))
+        return str(filled(parts["word"], variables))
     if sign == "?" and not is_set:
         raise UsageError(f"set the variable {name} in the environment or in .env")
     return variables.get(name, "")

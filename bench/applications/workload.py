@@ -23,12 +23,12 @@ from ..definition.workload import Calls, Workload
 from .templates import ANYTIME, EVENTUALLY, FINALLY, PARALLEL, SERIAL, SINGLETON, Template, named
 
 BEFORE_IDS: Final = 700_000
-"""`$ID` counts on from here. So no count, port or status in a check's output or in the traffic is taken for one."""
+"""`$ID` values start above this, so that a count, port or status in output or traffic is not mistaken for one."""
 
 
 @dataclass(frozen=True)
 class Successes:
-    """A test program that never succeeded has tested nothing."""
+    """Makes a run inconclusive if one of its test programs never succeeded."""
 
     name: str = TESTS
 
@@ -47,7 +47,7 @@ class Successes:
 
 def workload_of(template: Template) -> Workload:
     """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
-    # Only an `eventually_` test waits for the recovery by itself. Other runs must be left for the `finally_` tests.
+    # Only `eventually_` tests wait for recovery. Some runs must end normally, for the `finally_` tests.
     sudden_ends = 0 if not named(template, EVENTUALLY) else 1 / 2 if named(template, FINALLY) else 1
     return Workload(
         TESTS,

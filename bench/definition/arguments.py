@@ -1,6 +1,6 @@
-"""Describes the options of a test, and converts the argument of each option to a field of `Test`.
+"""Declares test options, and converts their arguments to fields of `Test`.
 
-In Python objects may stand for their names, for example a `System`; the command line and campaign files give texts.
+Python callers may pass objects such as a `System` instead of names. The command line and campaign files pass strings.
 """
 
 import os
@@ -33,11 +33,11 @@ from .workload import Workload
 
 
 class Option(Struct, frozen=True):
-    """Declares a field of `Test`. Python, the command line, campaign files and the printed command follow from it.
+    """Declares a field of `Test` for the Python API, the command line, campaign files and printed commands.
 
-    `convert(name, given)` makes the field from what is given, or raises UsageError. `help` is for the command line,
-    which does not have the option without it. `flags` are its names there, if they differ from the field's, and
-    `choices` all of its values. A test with the `usual` value is described without it.
+    `convert(name, value)` returns the field's value or raises UsageError. Only options with `help` appear on the
+    command line. `flags` overrides their names there, and `choices` lists the allowed values. Descriptions of a test
+    omit an option that has its `usual` value.
     """
 
     convert: Callable[[str, Any], Any]
@@ -49,7 +49,7 @@ class Option(Struct, frozen=True):
 
 
 def unchanged(_: str, given: Any) -> Any:
-    """For names that are compared with all that there are when the test runs."""
+    """Accept any value. Used for names that are validated when the test runs."""
     return given
 
 
@@ -73,31 +73,31 @@ def workload_name(_: str, given: object) -> str | None:
     raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
 
 
-def _place_of(given: System | Workload, what: str) -> str:
-    """The name of a system or workload, or its `module:attribute`: a test is data, and holds no objects."""
-    known = _places.get(id(given), ":")
-    module_name, _, attribute = known.partition(":")
-    if getattr(sys.modules.get(module_name), attribute, None) is given:
-        return known
+def _place_of(target: System | Workload, what: str) -> str:
+    """Return the name or `module:attribute` of a system or workload, since a test holds only plain data."""
+    cached = _places.get(id(target), ":")
+    module_name, _, attribute = cached.partition(":")
+    if getattr(sys.modules.get(module_name), attribute, None) is target:
+        return cached
     modules = [(name, module) for name, module in [*sys.modules.items()] if module is not None]
-    places = [
+    references = [
         f"{name}:{attribute}"
         for name, module in modules
         for attribute, value in [*getattr(module, "__dict__", {}).items()]
-        if value is given
+        if value is target
     ]
-    bundled = {place: name for name, place in {**OWN, **WORKLOADS}.items()}
-    named = [bundled[place] for place in places if place in bundled]
-    imported = sorted(places, key=lambda place: place.startswith("__main__:"))
-    found = next(iter((*named, *imported)), None)
-    if found is None:
-        raise UsageError(f"the {what} {given.name} cannot be imported: assign it to a module-level variable")
-    _places[id(given)] = found
-    return found
+    bundled = {reference: name for name, reference in {**OWN, **WORKLOADS}.items()}
+    named = [bundled[reference] for reference in references if reference in bundled]
+    imported = sorted(references, key=lambda reference: reference.startswith("__main__:"))
+    best = next(iter((*named, *imported)), None)
+    if best is None:
+        raise UsageError(f"the {what} {target.name} cannot be imported: assign it to a module-level variable")
+    _places[id(target)] = best
+    return best
 
 
 _places: Final[dict[int, str]] = {}
-"""Where objects were found last, by their `id`. Searching all modules takes a tenth of a short test."""
+"""Caches references by object `id`. Searching all modules takes a tenth of a short test's time."""
 
 
 def bug_name(_: str, given: object) -> str | None:
@@ -115,7 +115,7 @@ def upgrade(name: str, given: object) -> str:
 
 
 def file_patterns(name: str, given: object) -> str:
-    """Absolute paths become relative, so that they also lead to the files in a bundle."""
+    """Join patterns with commas. Absolute paths become relative, so that they also work in a bundle."""
     patterns = given.split(",") if isinstance(given, str) else [given] if isinstance(given, os.PathLike) else given
     if not isinstance(patterns, list | tuple) or not all(isinstance(each, str | os.PathLike) for each in patterns):
         raise argument_error(
@@ -135,12 +135,12 @@ def fault_names(name: str, given: object) -> str:
 
 
 def is_plan(given: object) -> bool:
-    """Whether `faults` was given as Fault objects, in place of names."""
+    """Return whether `faults` was passed as Fault objects instead of names."""
     return any(isinstance(each, Fault) for each in (given if isinstance(given, list | tuple) else (given,)))
 
 
 def schedule(_: str, given: object) -> tuple[Fault, ...]:
-    """The faults, of which those without a `unit` are numbered by their position."""
+    """Validate faults, and use the position as the `unit` of each fault that has none."""
     if isinstance(given, str | os.PathLike):
         raise UsageError(f"schedule must be a list of splitbrain.Fault: to load a file, pass faults={given!r}")
     faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
@@ -151,7 +151,7 @@ def schedule(_: str, given: object) -> tuple[Fault, ...]:
 
 
 def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
-    """Names with values: of a mapping, of pairs, or of texts such as `reads=serializable`."""
+    """Convert a mapping, pairs, or strings such as `reads=serializable` to (name, value) pairs."""
     if isinstance(given, Mapping):
         return tuple(sorted((_text(name, str(key)), _text(name, str(value))) for key, value in given.items()))
     each: Any = (given,) if isinstance(given, str) or not isinstance(given, Iterable) else given
@@ -161,21 +161,21 @@ def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
     return tuple((_text(name, str(key)), _text(name, str(value))) for key, value in pairs)
 
 
-def _text(name: str, given: str) -> str:
-    """The text, if a file can hold it: names of files need not be UTF-8."""
-    if encodable(given) != given:
-        raise UsageError(f"{name}: {printable(given)} is not UTF-8 text, so the test cannot be stored: rename the file")
-    return given
+def _text(name: str, text: str) -> str:
+    """Reject text that cannot be stored as UTF-8, as is possible with file names."""
+    if encodable(text) != text:
+        raise UsageError(f"{name}: {printable(text)} is not UTF-8 text, so the test cannot be stored: rename the file")
+    return text
 
 
 def requests(_: str, given: object) -> tuple[Request, ...]:
-    """Requests, or what became of them in a file."""
+    """Convert Request objects or their JSON form."""
     each = given if isinstance(given, Iterable) and not isinstance(given, str | Mapping) else (given,)
     return tuple(chosen(position, request) for position, request in enumerate(each))
 
 
 def trace(_: str, given: object) -> tuple[str, ...]:
-    """The moves of a trace, one text for each."""
+    """Validate and normalize a trace, with one string per move."""
     if isinstance(given, str) or not isinstance(given, Iterable):
         raise argument_error("trace must be a list of strings, as written by `splitbrain explore --emit-test`", given)
     return tuple(map(str, parse(given)))
@@ -219,7 +219,7 @@ def seed(name: str, given: Any) -> int:
 
 
 def planner(name: str, given: Any) -> int:
-    """The version of a planner that this Splitbrain has."""
+    """Validate a planner version against the latest that this release supports."""
     version = _number(name, given, 1)
     if version > PLANNER:
         raise UsageError(f"{name} is {version}, but the latest version here is {PLANNER}: use a newer Splitbrain")
@@ -234,15 +234,15 @@ def duration(name: str, given: object) -> int:
     return length
 
 
-def _number(name: str, given: Any, least: int) -> int:
-    if isinstance(given, float) and given.is_integer() and given >= 1e4:  # as in operations=1e6
-        given = int(given)
+def _number(name: str, value: Any, minimum: int) -> int:
+    if isinstance(value, float) and value.is_integer() and value >= 1e4:  # as in operations=1e6
+        value = int(value)
     try:
-        if isinstance(given, bool):
+        if isinstance(value, bool):
             raise TypeError
-        number = index(given)  # numpy's integers are integers too
+        number = index(value)  # numpy's integers are integers too
     except TypeError:
-        raise UsageError(f"{name} is {given!r}: expected an integer") from None
-    if number < least:
-        raise UsageError(f"{name} is {number}: expected at least {least}")
+        raise UsageError(f"{name} is {value!r}: expected an integer") from None
+    if number < minimum:
+        raise UsageError(f"{name} is {number}: expected at least {minimum}")
     return number

@@ -8,18 +8,18 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 SEEDED: Final = "seeded"
-"""Stands for a day in 2030 or 2031 that the seed chooses. Runs that have stored no date had such a day."""
+"""Selects a day in 2030 or 2031 from the seed. Also applies to runs stored without a date."""
 YEARS: Final = range(1980, 2100)
 
 
 def usual_date() -> str:
-    """The date for a user's own servers. It is tomorrow, because a certificate from just now was not valid at 0:00."""
+    """Return the default date for users' servers: tomorrow, since a certificate issued today was invalid at 0:00."""
     tomorrow = datetime.now(UTC).date() + timedelta(days=1)
     return checked_date("SPLITBRAIN_DATE", os.environ.get("SPLITBRAIN_DATE") or tomorrow)
 
 
 def checked_date(name: str, given: object) -> str:
-    """The value of the option `name` as a test stores it. Raises UsageError."""
+    """Validate the date option `name`, and return its stored form. Raises UsageError."""
     if given == SEEDED:
         return SEEDED
     with suppress(ValueError):

@@ -27,11 +27,11 @@ GENERAL: Final[Mapping[str, object]] = {
     "timeout": SECOND,
     "date": SEEDED,
 }
-"""For a system that says nothing else of itself."""
+"""The defaults that apply unless the system overrides them."""
 
 
 REAL_TIME: Final[Mapping[str, object]] = {"operations": 300}
-"""Where nodes are processes, which take a second to start again: there the time under faults has to be longer."""
+"""Real processes take a second to restart, so fault injection must last longer."""
 
 UNCAPPED: Final = 1_000_000
 """The default of `operations` for a test with an explicit `time`. It only bounds the memory of a run."""
@@ -43,9 +43,9 @@ SIMULATED_RATE: Final = 50
 def defaults_of(
     system: str, workload: str | None = None, world: str | None = None, options: Iterable[tuple[str, str]] = ()
 ) -> Mapping[str, object]:
-    """What tests of the system with that workload in that world have by default, by the name of the test's field.
+    """Return the defaults for this system, workload and mode, keyed by `Test` field.
 
-    Of a system that is not there they are GENERAL: whoever runs the test will be told.
+    An unknown system gets GENERAL. The error is reported when the test runs.
     """
     date = usual_date()
     with suppress(SplitbrainError):
@@ -81,7 +81,7 @@ def _network(database: Database, world: str | None) -> str:
 
 
 def best_network(system: str, workload: str | None, world: str, options: Iterable[tuple[str, str]]) -> str:
-    """What `auto` stands for in a test with these fields."""
+    """Resolve the network `auto` for a test with these fields."""
     if world != "local" or not sys.platform.startswith("linux"):
         return "loopback"
     is_external = defaults_of(system, workload, world, options)["network"] != GENERAL["network"]

@@ -1,4 +1,4 @@
-"""Converts and validates `Test.requests`, the operations that a user chooses in place of the workload's."""
+"""Converts and validates `Test.requests`, the operations that a user specifies instead of the workload's."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -12,9 +12,9 @@ from .generators import Request
 
 
 def chosen(position: int, given: object) -> Request:
-    """The request, with values as histories have them; `given` may be a mapping with its fields, as JSON has it.
+    """Validate a Request or its JSON mapping, and normalize its values as in histories.
 
-    Raises UsageError that names the position of one that is none.
+    Raises UsageError that names the `position` of a request with invalid fields.
     """
     request = given
     if isinstance(given, Mapping):
@@ -43,7 +43,7 @@ def chosen(position: int, given: object) -> Request:
 
 
 def require_possible(requests: Iterable[Request], clients: int, time: int) -> None:
-    """Raises UsageError that names the first request of a client that there is not, or of a time without faults."""
+    """Raise UsageError for the first request that names a nonexistent client or a time after fault injection."""
     for position, request in enumerate(requests):
         if request.thread is not None and request.thread >= clients:
             raise UsageError(

@@ -56,9 +56,9 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Nothing now: ask again at `until` (nanoseconds) or after the next update, whichever comes first.
+    """No request yet: poll again at `until` (nanoseconds) or after the next update, whichever comes first.
 
-    `until` None: only after an update.
+    If `until` is None, poll only after an update.
     """
 
     until: int | None = None
@@ -66,7 +66,7 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """Nothing any more."""
+    """The generator is exhausted."""
 
 
 DONE: Final = Done()
@@ -75,19 +75,19 @@ Step: TypeAlias = Request | Wait | Done
 
 @dataclass(slots=True, unsafe_hash=True)  # Each call gets its own, and a frozen one takes three times as long to make.
 class Context:
-    """The moment at which a generator is asked: `free` threads (not empty, longest free first), out of `threads`."""
+    """The time and threads that a generator sees. `free` is never empty, and lists the longest-idle thread first."""
 
     now: int
     free: tuple[int, ...]
     threads: tuple[int, ...]
 
     def only(self, threads: Iterable[int]) -> "Context":
-        """This context with some of the threads only, for a generator that may use no others."""
-        wanted = frozenset(threads)
+        """Return this context restricted to `threads`."""
+        allowed = frozenset(threads)
         return Context(
             self.now,
-            tuple(thread for thread in self.free if thread in wanted),
-            tuple(thread for thread in self.threads if thread in wanted),
+            tuple(thread for thread in self.free if thread in allowed),
+            tuple(thread for thread in self.threads if thread in allowed),
         )
 
 
@@ -125,9 +125,9 @@ class Each:
 
 
 class Timetable:
-    """Each request at its time from when this was asked first, or as soon as its thread is free.
+    """Emits each request at its `at` time, counted from the first poll, or as soon afterwards as its thread is free.
 
-    It is never done: what ends it is a `TimeLimit`.
+    It never returns `DONE`, so wrap it in a `TimeLimit`.
     """
 
     def __init__(self, requests: Iterable[Request]) -> None:
@@ -137,12 +137,12 @@ class Timetable:
     def next(self, context: Context) -> Step:
         if self._begin is None:
             self._begin = context.now
-        for place, request in enumerate(self._left):
+        for index, request in enumerate(self._left):
             due = self._begin + (request.at or 0)
             if due > context.now:
                 return Wait(due)
             if request.thread is None or request.thread in context.free:
-                return self._left.pop(place)
+                return self._left.pop(index)
         return Wait()
 
     def update(self, update: Update) -> None:
@@ -209,7 +209,7 @@ class Limit:
 
 
 class TimeLimit:
-    """No request later than `duration` nanoseconds after the first time it was asked."""
+    """Ends a generator `duration` nanoseconds after the first poll."""
 
     def __init__(self, duration: int, generator: Generator) -> None:
         self._duration = duration
@@ -231,7 +231,7 @@ class TimeLimit:
 
 
 class After:
-    """Another generator, from `duration` nanoseconds after the first time that this one was asked."""
+    """Delays a generator until `duration` nanoseconds after the first poll."""
 
     def __init__(self, duration: int, generator: Generator) -> None:
         self._duration = duration
@@ -311,7 +311,7 @@ class PerKey:
 
 
 class Reserve:
-    """Threads set apart: the first `n` for the first generator, the next for the second, …, the rest for `rest`."""
+    """Reserves `n` threads for each `(n, generator)` pair in order. `rest` gets the remaining threads."""
 
     def __init__(self, *reserved: tuple[int, Generator], rest: Generator) -> None:
         self._sizes = [size for size, _ in reserved]
@@ -353,7 +353,7 @@ class Reserve:
 
 
 class Anybody:
-    """The requests of another generator, each by any thread that is free, so that some threads have long been idle."""
+    """Assigns requests to random free threads, so that some threads stay idle for a long time."""
 
     def __init__(self, random: random.Random, generator: Generator) -> None:
         self._random = random
@@ -370,7 +370,7 @@ class Anybody:
 
 
 def soonest(waits: list[Wait]) -> Step:
-    """What several generators without a request amount to: the earliest wait, or done if none waits."""
+    """Return the earliest wait, or `DONE` if there are none."""
     if not waits:
         return DONE
     times = [wait.until for wait in waits if wait.until is not None]
@@ -378,5 +378,5 @@ def soonest(waits: list[Wait]) -> Step:
 
 
 def log_uniform(random: random.Random, count: int) -> int:
-    """A number from 0 to count - 1; small ones are more likely, each doubling of the range equally so."""
+    """Return a log-uniform integer from 0 to count - 1: 0, 1-2, 3-6 and so on are equally likely ranges."""
     return int(math.exp(random.random() * math.log(count + 1))) - 1

@@ -1,4 +1,4 @@
-"""The hosts that servers run on in the remote world, and how they are reached."""
+"""The hosts and SSH settings of remote mode."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -14,10 +14,10 @@ PYTHON: Final = "python3"
 
 
 class Remote(msgspec.Struct, frozen=True, kw_only=True):
-    """Where the servers of a test run: `hosts`, as `user@host:port`, of which user and port may be left out.
+    """The `hosts` that run a test's servers, each as `[user@]host[:port]`.
 
-    `known_hosts` names the file with the hosts' keys (None: the user's own), `check` whether they are looked at.
-    `identity` names a private key (None: those of the agent and of the user), `python` the interpreter on the hosts.
+    `known_hosts` is the host key file (default: the user's), and `check` enables host key verification. `identity` is a
+    private key file (default: the agent's and the user's keys). `python` is the interpreter on the hosts.
     """
 
     hosts: tuple[str, ...]
@@ -46,11 +46,11 @@ class Host(msgspec.Struct, frozen=True):
 
 
 def parse_host(text: str) -> Host:
-    """The host of `user@host:port`. Raises UsageError if it is none."""
-    user, at, place = text.rpartition("@")
-    name, colon, port = place.rpartition(":")
+    """Parse `[user@]host[:port]`. Raises UsageError if it is invalid."""
+    user, at, address = text.rpartition("@")
+    name, colon, port = address.rpartition(":")
     if not colon:
-        name, port = place, str(SSH)
+        name, port = address, str(SSH)
     number = int(port) if port.isascii() and port.isdigit() else 0
     if not name or (at and not user) or not 0 < number < 1 << 16 or set(text) & set(" \t/[],") or ":" in name:
         raise UsageError(f"{text!r} is not a valid host: expected [user@]host[:port]")
@@ -58,7 +58,7 @@ def parse_host(text: str) -> Host:
 
 
 def read_hosts(path: Path) -> tuple[str, ...]:
-    """The hosts in a file, one a line; what follows `#` is a comment. Raises UsageError if it cannot be read."""
+    """Read one host per line; `#` starts a comment. Raises UsageError if the file is unreadable or invalid."""
     try:
         lines = files.read(path).decode().splitlines()
     except HistoryError as error:

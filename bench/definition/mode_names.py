@@ -1,13 +1,13 @@
-"""The names of the worlds, which options and messages list without loading a world."""
+"""The names of the modes, so that options and messages can list them without importing a runtime."""
 
 from typing import Final
 
 WORLDS: Final = ("simulated", "local", "remote")
 RUNNING: Final = "running"
-"""The world of a cluster that already runs. It follows from the system's name, and is never chosen."""
+"""The mode for a cluster that is already running. It is implied by the system name and cannot be selected."""
 
 MODES: Final = ("simulated", "real", "remote")
-"""The public names of the worlds. Stored tests keep `local` for `real`."""
+"""The public names of the modes. Stored tests use `local` for `real`."""
 
 
 def world_of(mode: str) -> str:
@@ -16,5 +16,5 @@ def world_of(mode: str) -> str:
 
 
 def mode_of(world: str) -> str:
-    """The name under which a world is displayed."""
+    """Return the public name for a stored mode."""
     return "real" if world == "local" else world

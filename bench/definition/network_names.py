@@ -1,4 +1,4 @@
-"""The names of the local world's networks, and the faults that each can inject.
+"""The names of the networks in real mode, and the faults that each can inject.
 
 Every command needs these names, but the networks themselves can be imported only on Linux.
 """
@@ -15,7 +15,7 @@ CARRIED: Final[dict[str, frozenset[Family]]] = {
     "namespaces": frozenset({"partition", "links.hold", *PACKETS}),
     "nftables": frozenset({"partition", "packets.loss", "packets.bandwidth"}),
 }
-"""The families of faults that each network carries out itself, packet by packet."""
+"""The fault types that each network injects itself, at packet level."""
 
 NETWORKS: Final = tuple(CARRIED)
 CAPTURING: Final = ("namespaces",)

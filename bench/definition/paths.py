@@ -1,4 +1,4 @@
-"""Rewrites paths so that they lead from the working directory, for output and for options from another folder."""
+"""Makes paths relative to the working directory, for output and for options defined in another folder."""
 
 import os
 from typing import TYPE_CHECKING
@@ -15,7 +15,7 @@ def staged_path(staging: "Path", destination: str) -> str:
 
 
 def shown_path(path: "Path") -> str:
-    """The path, relative to where the user is if it is below. It has forward slashes, which need no quoting."""
+    """Format a path with forward slashes, which need no quoting, and relative to the working directory if inside it."""
     for marker in (_STAGED_RELATIVE, _STAGED_ABSOLUTE):
         if destination := os.fspath(path).partition(marker)[2]:
             return destination
@@ -26,19 +26,21 @@ def shown_path(path: "Path") -> str:
 
 
 def path_from(folder: str, path: str) -> str:
-    """The path as it is here, if the folder has such a file. Any other text stays: it may be a name."""
-    there = os.path.join(folder, path)
-    if not path or os.path.isabs(path) or not os.path.isfile(there) or os.path.samefile(folder, "."):
+    """Rebase a file path from `folder` to the working directory. Other strings may be names, and are unchanged."""
+    joined = os.path.join(folder, path)
+    if not path or os.path.isabs(path) or not os.path.isfile(joined) or os.path.samefile(folder, "."):
         return path
-    here = os.path.relpath(there)
-    return here if os.sep in here else os.path.join(".", here)  # A bare name would be looked up on the PATH.
+    relative = os.path.relpath(joined)
+    return (
+        relative if os.sep in relative else os.path.join(".", relative)
+    )  # A bare name would be looked up on the PATH.
 
 
 def command_from(folder: str, command: str) -> str:
-    """The same for each word of a command such as `python3 node.py --config=n.toml`, or for the path of a program."""
+    """Apply `path_from` to a program path, or to each word of a command such as `python3 node.py --config=n.toml`."""
     if (program := path_from(folder, command)) != command:
         return program
-    import shlex  # A small check does without it.
+    import shlex  # Imported lazily to keep `check` fast.
 
     try:
         words = shlex.split(command)
@@ -50,7 +52,7 @@ def command_from(folder: str, command: str) -> str:
 
 
 def name_from(folder: str, name: str) -> str:
-    """The same for a system or workload: `store:system` and `store.py:system` both become `../store.py:system`."""
+    """Rebase a system or workload name: from `..`, `store:system` and `store.py:system` give `../store.py:system`."""
     module, colon, attribute = name.rpartition(":") if ":" in name else (name, "", "")
     file = module if not colon or module.endswith(".py") else f"{module}.py"
     moved = path_from(folder, file)

@@ -75,7 +75,7 @@ def changes_tests() -> bool:
 
 @lru_cache(maxsize=1)
 def _table(path: str, content: bytes) -> Mapping[str, Any]:
-    import tomllib  # A small check does without it.
+    import tomllib  # Imported lazily to keep `check` fast.
 
     try:
         table = tomllib.loads(content.decode("utf-8-sig")).get("tool", {}).get("splitbrain", {})
