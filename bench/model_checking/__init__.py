@@ -1,1 +1,1 @@
-"""Searches the orders of messages, timers and restarts of a small deployment for a trace that fails."""
+"""Model checking: searches interleavings of messages, timers and restarts in a small deployment for a violation."""

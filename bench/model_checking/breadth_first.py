@@ -1,4 +1,4 @@
-"""The breadth-first search over rows of numbers. _native/search.hpp is its twin, and visits the same states."""
+"""Breadth-first search over the integer rows of space.py. _native/search.hpp visits the same states."""
 
 from bisect import insort
 from collections.abc import Callable, Iterator, Sequence
@@ -43,20 +43,19 @@ EXHAUSTED, STOPPED, FAILED, REACHED = range(4)
 EVERY: Final = 256
 """The limits are checked after this many states were expanded."""
 MOST_EAGER: Final = 64
-"""The number of deliveries that are taken at once after a step. Without a limit, two nodes could go on for ever."""
+"""The limit on eager deliveries after a step. Without it, two nodes could exchange messages forever."""
 
 GoOn = Callable[[int, int, int], bool]
-"""Gets the number of states, the depth and the bytes in use, and returns whether the search may go on."""
+"""Takes the state count, the depth and the bytes in use, and returns whether to continue."""
 Successor = tuple[Row | None, list[Step]]
 """A state (None after a violation), and the steps that lead to it."""
 
 
 class BfsResult(NamedTuple):
-    """The result of a search. One trace had `answered` answers.
+    """The result of a search. `answered` is the most operations that succeeded in any one trace.
 
-    All traces of up to `depth` steps were checked, unless the search was reduced.
-    `size` is the largest number of bytes in use. `path` has the position of each state of the trace among the
-    successors of the state before it.
+    All traces of up to `depth` steps were checked, unless the search was reduced. `size` is the peak memory in bytes.
+    `path` encodes the trace: each entry is a state's index among its predecessor's successors.
     """
 
     end: int
@@ -128,10 +127,10 @@ class Means(NamedTuple):
 
 
 class Covering:
-    """The states that no other state covers, where messages stay in the network.
+    """The set of states that no other state covers. Requires that delivered messages stay in the network.
 
-    A state covers another one if their nodes and judges are equal, and it has all messages of the other and at least
-    as many timers and kills left. It can then take every step that the other one can take.
+    A covers B if their nodes, property automata and other counters are equal, and A has all of B's messages and at
+    least as many timers and kills left. A can then take every step that B can, so B need not be expanded.
     """
 
     def __init__(self, space: Space, first: Row) -> None:
@@ -140,7 +139,7 @@ class Covering:
         self.add(first)
 
     def add(self, row: Row) -> bool:
-        """Returns whether the state is new. It then replaces the states that it covers."""
+        """Add a state and drop the states it covers, unless it is covered itself. Return whether it was added."""
         known, own = self._find(row)
         if any(each.covers(own) for each in known):
             return False
@@ -173,11 +172,11 @@ class Successors:
                 yield from self._event(row, row[STALLED] - 1, RESTART)
             return
         head = space.network
-        for place in range(space.network, len(row)):
-            if space.rank(row[place]) != space.rank(row[head]):
-                head = place
-            if place == head or (space.fifo and not space.reliable):
-                yield from self._event(row, row[place] % space.nodes, RECEIVE, row[place], slice(head, place + 1))
+        for index in range(space.network, len(row)):
+            if space.rank(row[index]) != space.rank(row[head]):
+                head = index
+            if index == head or (space.fifo and not space.reliable):
+                yield from self._event(row, row[index] % space.nodes, RECEIVE, row[index], slice(head, index + 1))
         for node in range(space.nodes):
             yield from self._event(row, node, PROMPT)
             if row[TIMERS]:
@@ -188,7 +187,7 @@ class Successors:
                 yield from self._event(row, node, INVOKE, row[INVOKED])
 
     def _event(self, row: Row, node: int, kind: int, argument: int = 0, gone: slice = slice(0)) -> Iterator[Successor]:
-        """The successors by one event, now and after a wait. A delivery removes the part `gone` of the row."""
+        """Yield the successors for one event, now and after a wait. A delivery removes the slice `gone` from the row."""
         space = self._space
         for wait in (0, 1):
             transitions = space.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)
@@ -214,7 +213,7 @@ class Successors:
                 return
 
     def _apply(self, row: list[int], node: int, transition: Transition) -> bool:
-        """Change the node and the judges. Returns False after a violation."""
+        """Update the node and the property automata in `row`. Return False on a violation."""
         row[NODES + node] = transition.state
         row[ANSWERED] += transition.answers
         row[STALLED] = node + 1 if transition.stalls else 0
@@ -254,7 +253,7 @@ class Successors:
         return tuple(row), steps
 
     def _same(self, row: Sequence[int], node: int, transition: Transition) -> bool:
-        """Whether the transition changes neither the node nor a judge."""
+        """Return whether the transition leaves the node and all property automata unchanged."""
         if transition.state != row[NODES + node] or transition.stalls:
             return False
         states, inputs = row[NODES + self._space.nodes :], transition.inputs

@@ -22,7 +22,7 @@ class Configuration(NamedTuple):
 
 
 class Configurations:
-    """The open operations, and for each object the configurations that the answers so far allow."""
+    """The open operations, and each object's configurations that are consistent with the responses so far."""
 
     def __init__(self) -> None:
         self.open: dict[int, Operation] = {}
@@ -35,7 +35,7 @@ class Configurations:
         return other
 
     def key(self) -> Hashable:
-        """A value that is equal if the same answers are allowed from now on."""
+        """Return a key that is equal only for instances that allow the same future responses."""
         possible = frozenset((name, frozenset(each)) for name, each in self.objects.items())
         return frozenset(map(repr, self.open.values())), possible
 
@@ -44,7 +44,7 @@ class Configurations:
         number = event.operation
         if isinstance(event, Invocation):
             if event.f not in model.functions:
-                return True  # such as an order to a shard master, which the workload's checker leaves out too
+                return True  # For example a shard master operation, which this model does not cover.
             self.open[number] = Operation(
                 index=number, process=event.process, f=event.f, key=event.key, input=event.input, call=number
             )
@@ -64,17 +64,17 @@ class Configurations:
         return bool(after)
 
     def _linearized(
-        self, model: Model, name: Hashable, waiting: list[Configuration], answer: Completed
+        self, model: Model, name: Hashable, waiting: list[Configuration], response: Completed
     ) -> Iterator[Configuration]:
-        """Let open operations take effect in every order, up to the one that was answered."""
+        """Linearize open operations in every order up to the completed one, and yield the consistent results."""
         concurrent = [each for each in self.open.values() if canonical(model.partition(each)) == name]
         seen = set()
         while waiting:
             state, outputs = waiting.pop()
             done = dict(outputs)
-            if answer.operation in done:
-                allowed = done.pop(answer.operation)
-                if allowed is ANY or model.agrees(answer.output, allowed):
+            if response.operation in done:
+                allowed = done.pop(response.operation)
+                if allowed is ANY or model.agrees(response.output, allowed):
                     yield Configuration(state, tuple(done.items()))
                 continue
             for operation in concurrent:

@@ -31,7 +31,7 @@ class Step(NamedTuple):
 
 
 class Execution:
-    """The nodes of a problem, just started. `failure` names the goal that a step has broken, or is CRASH, or ""."""
+    """A run of a problem's nodes from their start. `failure` is the violated property, CRASH, or ""."""
 
     def __init__(self, problem: Problem) -> None:
         self.problem = problem
@@ -43,12 +43,12 @@ class Execution:
         self.invoked = 0
         self.answered = 0
         self.answers: dict[int, Completed] = {}
-        """The answers to operations, by the number of their step."""
+        """Responses by step number."""
         self.configurations = Configurations()
         self._judge()
 
     def take(self, step: Step) -> None:
-        """Take a step that is possible now. The recorded step has the numbers that the handler drew."""
+        """Execute an enabled step, and record it with the handler's random draws."""
         simulator, move = self.simulator, step.move
         op = None if step.request is None else invocation(step.request, self.invoked, move.node)
         if op is not None:
@@ -92,7 +92,10 @@ class Execution:
         return max(now, self.simulator.alarms[move.node, move.subject][1]) if move.verb == "fires" else now
 
     def _adapted(self, step: Step, sent: int) -> Step | None:
-        """The step as it can be taken here. If its message was not sent, the newest one of the same class arrives."""
+        """Adapt a step to this execution, or return None if it is not enabled.
+
+        If its message is unavailable, deliver the newest pending one of the same class on that link.
+        """
         move, simulator = step.move, self.simulator
         host = self.hosts[move.node]
         if move.verb == "restarts":
@@ -107,8 +110,8 @@ class Execution:
         if envelope is None or (envelope.delivered and not self.problem.duplicates):
             link = self.hosts[move.src].links[move.node]
             waiting = (each for each in simulator.sent[:-60:-1] if each.link is link and not each.delivered)
-            alike = (each for each in waiting if type(each.message).__name__ == move.subject)
-            envelope = next(filter(simulator.may_arrive, alike), None)
+            same_class = (each for each in waiting if type(each.message).__name__ == move.subject)
+            envelope = next(filter(simulator.may_arrive, same_class), None)
         return None if envelope is None else Step(replace(move, sent=envelope.step, nth=envelope.nth), None, envelope)
 
     def _judge(self) -> None:
@@ -159,5 +162,5 @@ def perform(simulator: Steering, host: Host, move: Move, subject: Envelope | Inv
 
 def invocation(request: Request, number: int, client: str) -> Invocation:
     """The request as the operation with this number."""
-    f, key, given = request.f, request.key, request.input
-    return Invocation(operation=number, process=int(client[1:]), f=f, key=key, input=given, time=0, node=client)
+    f, key, argument = request.f, request.key, request.input
+    return Invocation(operation=number, process=int(client[1:]), f=f, key=key, input=argument, time=0, node=client)

@@ -1,4 +1,4 @@
-"""One exploration from end to end: staged goals, breadth-first searches, random walks, and shortening."""
+"""Drives an exploration: staged goals, breadth-first searches, random walks, then shrinking."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -28,7 +28,7 @@ Verdict = Literal["found", "exhausted", "vacuous", "out of time", "out of memory
 BREADTH_SHARE: Final = 0.1
 """The part of the time that goes to breadth-first searches if walks follow."""
 MANY: Final = 3_000_000
-"""After this many states, a search tries to prove its bounds by a search with any number of duplicates."""
+"""After this many states, try the reduced search with unlimited duplicates instead (see `_widen`)."""
 LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
 """The numbers of steps of walks, which are used in turn."""
 
@@ -80,9 +80,9 @@ class Explored:
 
 
 def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambda _: None) -> Explored:
-    """Search for a trace that breaks a goal. `say` gets the progress in words. Ctrl-C ends the search with a result.
+    """Search for a trace that violates a property. `say` receives progress messages. Ctrl-C returns a partial result.
 
-    Raises UsageError for bounds beyond the fault model, and ContractError if the nodes do not start or share memory.
+    Raises UsageError for bounds beyond the fault model, and ContractError if the nodes fail to start or share memory.
     """
     name, bounds = problem.test.system, plan.bounds or Bounds()
     if bounds.kills and not problem.mortal:
@@ -138,12 +138,12 @@ class _Exploration:
         self._listener(words)
 
     def _reach(self, goal: str) -> bool:
-        """Go on from the nearest state in which a staged goal holds. Returns whether there is one."""
+        """Advance to the nearest state in which a staged goal holds. Return whether one was found."""
         space = self._space
         space.milestone, self.result.unreached = milestone(goal), goal
         if not space.reached(self._row[ANSWERED], *self._row[NODES : NODES + space.nodes]):
-            for most in count():
-                bounds = Bounds(operations=most, timers=most, waits=most // 2)
+            for limit in count():
+                bounds = Bounds(operations=limit, timers=limit, waits=limit // 2)
                 searched = self._search(bounds, self._end)
                 if searched.end == REACHED:
                     break
@@ -228,7 +228,7 @@ class _Exploration:
         return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits, *self._row[CLOCK:]
 
     def _execute(self, steps: Sequence[Step]) -> Execution:
-        """Take steps of the search, which knows a message only by its content, on nodes that were never copied."""
+        """Replay the search's steps on fresh, uncopied nodes. The search identifies messages only by content."""
         execution, number_of = Execution(self._problem), self._space.number_of
         for move, request, envelope in steps:
             if envelope is not None:
@@ -266,7 +266,7 @@ class _Exploration:
             self._say(f"{result.walks:,} random walks, {result.steps:,} steps")
 
     def _polish(self, failed: Execution) -> None:
-        """Leave steps out, then search for the shortest trace with no more faults than are left."""
+        """Shrink the trace, then search for the shortest one within the given bounds or those that it still uses."""
         plan = self._plan
         self._say(f"shrinking a failing trace of {len(failed.steps):,} steps")
         end = process_time() + plan.polish

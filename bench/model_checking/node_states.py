@@ -1,4 +1,4 @@
-"""Numbers the states of single nodes, and runs a handler on a copy of such a state."""
+"""Assigns ids to the states of individual nodes, and runs handlers on copies of those states."""
 
 import pickle
 from collections.abc import Iterator, Sequence
@@ -22,7 +22,7 @@ from .fingerprints import fingerprint, pickled
 from .problem import Problem
 
 FEW: Final = 8
-"""All results of a draw are tried if it has at most this many."""
+"""A random draw with at most this many outcomes is explored exhaustively."""
 
 
 class NodeState(NamedTuple):
@@ -126,9 +126,9 @@ class NodeStates:
 
     def _handled(self, move: Move, host: Host | None) -> Handled:
         simulator = self._simulator
-        answer = next((report for report in simulator.reports if isinstance(report, Completed)), None)
+        response = next((report for report in simulator.reports if isinstance(report, Completed)), None)
         state = None if host is None else self._number(host)
-        return Handled(move, state, tuple(simulator.sent), answer, simulator.clock.read)
+        return Handled(move, state, tuple(simulator.sent), response, simulator.clock.read)
 
     def _number(self, host: Host) -> int:
         simulator, name = self._simulator, host.name

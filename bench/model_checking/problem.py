@@ -96,7 +96,7 @@ class Problem:
         return (*([LINEARIZABLE] if self.model else []), *(monitor.name for monitor in self.monitors))
 
     def choices(self, number: int) -> tuple[Request, ...]:
-        """The requests that the operation with this number can be: one of each kind that the workload has."""
+        """Return the candidate requests for operation `number`: one per selected operation type."""
         while len(self._choices) <= number:
             drawn = [probe() for probe in self._calls.probes]
             if self._unprobed:
@@ -116,7 +116,7 @@ class Problem:
         return name in self.mortal and (self.faults.spare is None or self.faults.spare(excerpts, name))
 
     def _sample(self, calls: Calls) -> list[Request]:
-        """Enough requests of the workload to have its rare kinds too."""
+        """Generate enough requests to include the workload's rare operation types."""
         threads = tuple(range(self.test.clients))
         steps = [calls.faults.next(Context(0, threads, threads)) for _ in range(200)]
         return [step for step in steps if isinstance(step, Request)]

@@ -1,4 +1,4 @@
-"""The goals as automata with numbered states, which are part of the state of a search. State 0 is the first."""
+"""Properties as automata with numbered states, which form part of the search state. State 0 is initial."""
 
 import pickle
 from collections.abc import Hashable
@@ -17,7 +17,7 @@ BROKEN: Final = 2**32 - 1
 
 
 class InvariantJudge:
-    """A monitor. Its input is an event with the state of the node after the event."""
+    """The automaton of a monitor. Its input is an event and the node's state after that event."""
 
     def __init__(self, monitor: Monitor, nodes: NodeStates) -> None:
         self._monitor = monitor
@@ -33,7 +33,7 @@ class InvariantJudge:
         try:
             after = self._monitor.observe(before, event, self._nodes.node(node), self._nodes.states[node].name)
         except Exception:
-            return BROKEN  # The run of the trace shows the error.
+            return BROKEN  # Replaying the trace reports the error.
         if isinstance(after, Broken):
             return BROKEN
         data = pickled(after, f"the monitor {self._monitor.name}")
@@ -47,7 +47,7 @@ class InvariantJudge:
 
 
 class LinearizabilityJudge:
-    """The checker of linearizability. Its input is an invocation or an answer."""
+    """The linearizability automaton. Its input is an invocation or a response."""
 
     def __init__(self, model: Model) -> None:
         self._model = model

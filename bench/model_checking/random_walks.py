@@ -73,7 +73,7 @@ class Walk:
         return self._used[name] <= self._most.get(name, inf)
 
     def _partition(self) -> None:
-        """Delay the messages of other links from now on. Most often a leader is separated from the other servers."""
+        """Choose a new set of links whose messages are delayed. This usually isolates a leader."""
         random, problem, hosts = self._random, self._problem, self._execution.hosts
         leaders = [name for name in problem.servers if hosts[name].believes() in PRIMARY_ROLES]
         side = {random.choice(leaders if leaders and random.random() < 0.7 else problem.servers)}
@@ -94,11 +94,11 @@ class Walk:
     def _receive(self, envelopes: list[Envelope]) -> Step | None:
         chance = self._random.random
         while envelopes:
-            place = -1 - int(len(envelopes) * chance() ** (2 if envelopes is self._delayed else 1))
-            link = envelopes[place].link
+            index = -1 - int(len(envelopes) * chance() ** (2 if envelopes is self._delayed else 1))
+            link = envelopes[index].link
             if link.ordered:
-                place = next(place for place, each in enumerate(envelopes) if each.link is link)
-            envelope = envelopes.pop(place)
+                index = next(index for index, each in enumerate(envelopes) if each.link is link)
+            envelope = envelopes.pop(index)
             if envelope.delivered and not (self._problem.duplicates and self._spend("duplicates")):
                 continue
             if link.ordered and not self._simulator.may_arrive(envelope):

@@ -8,7 +8,7 @@ from .execution import Execution, Step
 
 
 def shortened(failed: Execution, go_on: Callable[[], bool]) -> Execution:
-    """An execution that breaks the same goal, and from which no step can be left out unless `go_on` ends the work."""
+    """Remove steps while the same property is violated, until none can be removed or `go_on` returns False."""
     best = failed
 
     def fails(steps: Iterable[tuple[int, Step]]) -> bool:
@@ -38,6 +38,6 @@ def shortened(failed: Execution, go_on: Callable[[], bool]) -> Execution:
 
 
 def _words(step: Step) -> tuple[str, ...]:
-    """The names of the groups of steps that are left out together, such as all steps of one node."""
+    """Return the step's labels, such as its node. Steps that share a label are removed together."""
     move = step.move
     return move.node, step.request.f if step.request else move.subject or move.verb, f"{move.node} {move.subject}"

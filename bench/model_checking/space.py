@@ -1,7 +1,7 @@
-"""The state space of a problem in numbers. A handler runs only once for each pair of a node's state and an event.
+"""Encodes a problem's state space as integers. Handler results are cached per (node state, event).
 
-A state of the whole system is a row of numbers: the counters, the state of each node, the state of each judge, and the
-messages in the network. _native/search.hpp has the same layout.
+A global state is a row: the counters, each node's state, the state of each property automaton (`judge`, see
+properties.py), and the messages in the network. _native/search.hpp uses the same layout.
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -21,7 +21,7 @@ from .properties import BROKEN, InvariantJudge, LinearizabilityJudge
 
 Row = tuple[int, ...]
 Milestone = Callable[[Mapping[str, Node], int], bool]
-"""A staged goal. It gets the nodes by name and the number of answered operations."""
+"""A staged goal. It takes the nodes by name and the number of successful operations."""
 
 # The counters. The first five are the events that the bounds still allow. CLOCK counts waits, CLIENTS the clients that
 # have invoked an operation, and STALLED is 1 + the node that must restart next, or 0.
@@ -31,11 +31,11 @@ OPERATIONS, TIMERS, KILLS, DUPLICATES, WAITS, CLOCK, INVOKED, ANSWERED, CLIENTS,
 RECEIVE, FIRE, PROMPT, RESTART, INVOKE = range(5)
 
 ENTRY: Final = 400
-"""The bytes that one remembered transition takes in Python, roughly."""
+"""The approximate size of a cached transition, in bytes."""
 
 
 class Transition(NamedTuple):
-    """The effect of an event on one node. `inputs` has a judge, its input, the next judge, and so on."""
+    """The effect of an event on one node. `inputs` is a flat sequence of (automaton index, input id) pairs."""
 
     state: int
     timed: bool
@@ -49,7 +49,7 @@ class Transition(NamedTuple):
 class Space:
     """The transitions of a problem, computed on demand. A wait lasts `tick` nanoseconds.
 
-    The remainder of a message's number by `nodes` is its destination, and by `nodes ** 2` its link.
+    For a message id m, `m % nodes` is the destination and `m % nodes**2` is the link.
     """
 
     def __init__(self, problem: Problem, tick: int) -> None:
@@ -70,7 +70,7 @@ class Space:
             *([LinearizabilityJudge(problem.model)] if problem.model else []),
         ]
         self.network = NODES + self.nodes + len(self._judges)
-        """The place in a row where the messages begin."""
+        """The row index of the first message."""
         self._messages: dict[Hashable, int] = {}
         self._envelopes: dict[int, Envelope] = {}
         self._input_numbers: dict[Hashable, int] = {}
@@ -105,16 +105,18 @@ class Space:
         src, dst = envelope.link.src, envelope.link.dst
         key = (src, dst, envelope.path, type(envelope.message), repr(envelope.message))
         if key not in self._messages:
-            place = self.problem.names.index
-            number = self._messages[key] = (len(self._messages) * self.nodes + place(src)) * self.nodes + place(dst)
+            index_of = self.problem.names.index
+            number = self._messages[key] = (len(self._messages) * self.nodes + index_of(src)) * self.nodes + index_of(
+                dst
+            )
             self._envelopes[number] = envelope
         return self._messages[key]
 
     def killable(self, *servers: int) -> int:
-        """A bit for each server that may restart when the servers are in these states."""
+        """Return a bit mask of the servers that may restart in these states."""
         problem = self.problem
         excerpts = dict(zip(problem.servers, map(self._excerpt, servers), strict=True)) if problem.faults.spare else {}
-        return sum(1 << place for place, name in enumerate(problem.servers) if problem.may_kill(excerpts, name))
+        return sum(1 << index for index, name in enumerate(problem.servers) if problem.may_kill(excerpts, name))
 
     def reached(self, answered: int, *nodes: int) -> bool:
         """Whether the staged goal holds."""
@@ -158,7 +160,7 @@ class Space:
     def _transition(
         self, handled: Handled, subject: Envelope | Invocation | None, request: Request | None, argument: int
     ) -> Transition:
-        move, state, sent, answer, timed = handled
+        move, state, sent, response, timed = handled
         envelope = subject if isinstance(subject, Envelope) else None
         step = Step(move, request, envelope)
         if state is None:
@@ -168,10 +170,10 @@ class Space:
             name = move.subject or "start"
             inputs = self._watched(argument, envelope.message, state) if envelope else self._watched(name, name, state)
         elif self.problem.model is not None:
-            events = filter(None, (request and subject, answer))
+            events = filter(None, (request and subject, response))
             inputs = [each for event in events for each in (len(self._judges) - 1, self._input(repr(event), event))]
-        answers = answer is not None and answer.outcome == "ok"
-        return Transition(state, timed, move.stalls, answers, tuple(map(self.number_of, sent)), tuple(inputs), step)
+        succeeds = response is not None and response.outcome == "ok"
+        return Transition(state, timed, move.stalls, succeeds, tuple(map(self.number_of, sent)), tuple(inputs), step)
 
     def _watched(self, key: Hashable, event: object, state: int) -> list[int]:
         """The inputs for the monitors that observe this kind of event."""

@@ -1,1 +1,1 @@
-"""The breadth-first search in C++. Its twin in Python is ../breadth_first.py."""
+"""The C++ implementation of ../breadth_first.py."""

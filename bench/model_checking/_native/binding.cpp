@@ -1,4 +1,4 @@
-// Connects the search to a Space of ../space.py. Python is asked each question once.
+// Binds the search to a Space (../space.py). State space queries to Python are memoized.
 #include "../../runtimes/simulated/_native/objects.hpp"
 
 #include <new>

@@ -1,4 +1,4 @@
-// The breadth-first search over rows of numbers. ../breadth_first.py is its twin, and explains the rules.
+// Breadth-first search over states encoded as integer rows. ../breadth_first.py is equivalent and explains the rules.
 #pragma once
 
 #include <algorithm>
@@ -165,8 +165,8 @@ private:
     Row after_, waiting_;
 };
 
-// The states that no other state covers. Those with equal nodes share a list of bytes. Each state there has a bit for
-// each message (many share one), its length, its timers, its kills, and the steps between the indexes of its messages.
+// The states that no other state covers. States with equal nodes share one byte list. Each entry holds a 64-bit mask of
+// its messages (index mod 64), its length, the remaining timers and kills, and delta-encoded message indexes.
 class Covering {
 public:
     Covering(Number network, Number nodes) : network_(network), links_(nodes * nodes) {}

@@ -1,4 +1,4 @@
-// The containers of the search: the visited states, the queue of states, and the answers of Python.
+// Containers for the search: the visited set, the state queue, and memoized Python results.
 #pragma once
 
 #include <array>
@@ -23,7 +23,7 @@ inline Hash hash_of(const Number* numbers, std::size_t count) {
     return hash ? hash : 1;
 }
 
-// A set of hashes. It has many parts that grow one by one, so that growing needs little extra memory.
+// A hash set split into shards that grow independently, so that resizing needs little extra memory.
 class Visited {
 public:
     void prefetch(Hash hash) const {
@@ -65,14 +65,14 @@ private:
     std::size_t bytes_ = 0;
 };
 
-// Appends a number, with seven bits in each byte.
+// Appends a varint (seven bits per byte).
 template <class Bytes>
 void put(Bytes& bytes, Number number) {
     for (; number > 127; number >>= 7) bytes.push_back(static_cast<std::uint8_t>(number | 128));
     bytes.push_back(static_cast<std::uint8_t>(number));
 }
 
-// Reads such a number, and moves behind it.
+// Reads a varint and advances the iterator.
 template <class Iterator>
 Number take(Iterator& at) {
     for (Number number = 0, shift = 0;; shift += 7) {
@@ -103,7 +103,7 @@ private:
     std::deque<std::uint8_t> bytes_;
 };
 
-// Remembers a value for each hash.
+// A memoization table that identifies keys by their hash alone.
 template <class Value>
 class Memo {
 public:
