@@ -80,7 +80,8 @@ def _path_of(name: str) -> PurePosixPath:
 def _white_out(root: Path, path: PurePosixPath) -> None:
     folder = root / path.parent
     if inside(root, path.parent) == folder and folder.is_dir():  # else this layer replaces a link by the folder
-        for hidden in list(folder.iterdir()) if path.name == OPAQUE else [folder / path.name.removeprefix(WHITEOUT)]:
+        targets = list(folder.iterdir()) if path.name == OPAQUE else [folder / path.name.removeprefix(WHITEOUT)]
+        for hidden in targets:
             _remove(hidden)
 
 

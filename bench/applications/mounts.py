@@ -128,7 +128,9 @@ def _this_machine(requested: Sequence[Mount]) -> Iterator[Mount]:
     systems = _file_systems()
 
     def entries(folder: Path) -> Iterator[Mount]:
-        for entry in sorted(folder.iterdir()) if os.access(folder, os.R_OK | os.X_OK) else ():
+        if not os.access(folder, os.R_OK | os.X_OK):
+            return
+        for entry in sorted(folder.iterdir()):
             path = str(entry)
             if path in (*covered, *missing):
                 continue

@@ -214,7 +214,8 @@ def _path(written: str, folder: Path) -> str:
 
 def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
     defined: dict[str, str] = {}
-    for each in [keys.env_file] if isinstance(keys.env_file, str) else keys.env_file:
+    env_files: Sequence[str | EnvFile] = [keys.env_file] if isinstance(keys.env_file, str) else keys.env_file
+    for each in env_files:
         file = EnvFile(each) if isinstance(each, str) else each
         path = Path(_path(file.path, folder))
         if path.exists():
@@ -232,7 +233,8 @@ def _volumes(keys: Keys, folder: Path) -> Iterator[Volume]:
         if mounted.volume.subpath:
             raise UsageError("volumes: subpath is not simulated: mount the whole volume")
         yield Volume(mounted.type, source, target, mounted.read_only)
-    for each in [keys.tmpfs] if isinstance(keys.tmpfs, str) else keys.tmpfs:
+    tmpfs_mounts = [keys.tmpfs] if isinstance(keys.tmpfs, str) else keys.tmpfs
+    for each in tmpfs_mounts:
         yield Volume("tmpfs", "", posixpath.normpath(each.partition(":")[0]))
 
 

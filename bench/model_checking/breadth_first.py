@@ -187,7 +187,7 @@ class Successors:
                 yield from self._event(row, node, INVOKE, row[INVOKED])
 
     def _event(self, row: Row, node: int, kind: int, argument: int = 0, gone: slice = slice(0)) -> Iterator[Successor]:
-        """Yield the successors for one event, now and after a wait. A delivery removes the slice `gone` from the row."""
+        """Yield the successors for one event, now and after a wait. A delivery deletes `row[gone]`."""
         space = self._space
         for wait in (0, 1):
             transitions = space.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)

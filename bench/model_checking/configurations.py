@@ -50,9 +50,8 @@ class Configurations:
             )
             return True
         if event.outcome == "info" or number not in self.open:
-            return (
-                True  # An operation with an unknown outcome stays open, because it may take effect at any later time.
-            )
+            # An operation with an unknown outcome stays open, because it may take effect at any later time.
+            return True
         name = canonical(model.partition(self.open[number]))
         before = list(self.objects[name].values()) if name in self.objects else [Configuration(model.initial, ())]
         if event.outcome == "fail":
@@ -78,7 +77,9 @@ class Configurations:
                     yield Configuration(state, tuple(done.items()))
                 continue
             for operation in concurrent:
-                for output, following in () if operation.index in done else model.step(state, operation):
+                if operation.index in done:
+                    continue
+                for output, following in model.step(state, operation):
                     reached = (following, tuple(sorted((*outputs, (operation.index, output)))))
                     if (key := canonical(reached)) not in seen:
                         seen.add(key)

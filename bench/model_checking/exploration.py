@@ -159,7 +159,8 @@ class _Exploration:
         share = plan.seconds * BREADTH_SHARE
         end = self._end if plan.walks == 0 else min(self._end, process_time() + share)
         too_large: list[Bounds] = []
-        for bounds in [plan.bounds] if plan.bounds else _ladder(self._problem):
+        candidates = [plan.bounds] if plan.bounds else _ladder(self._problem)
+        for bounds in candidates:
             if any(map(bounds.includes, too_large)):
                 continue
             searched = self._search(

@@ -150,7 +150,9 @@ class Space:
             for keeps in range(node.disk.unsynced + 1):
                 yield Move(name, "restarts", keeps=keeps, clock=clock), None, None
         elif kind == INVOKE:
-            for request in self.problem.choices(argument) if node.open is None else ():
+            if node.open is not None:
+                return
+            for request in self.problem.choices(argument):
                 yield Move(name, "invokes", clock=clock), invocation(request, argument, name), request
         else:
             for timer, delay in node.next_timers:
