@@ -1,1 +1,1 @@
-"""The labs of courses on distributed systems: skeletons, cases with points, and a sandbox for the code of students."""
+"""Labs for distributed systems courses: skeletons, scored test cases, and a sandbox for student code."""

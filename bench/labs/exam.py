@@ -1,4 +1,4 @@
-"""The cases and the seeds by which solutions are judged."""
+"""The cases and seeds used to grade solutions."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -13,7 +13,7 @@ from .lab import LABS, PUBLIC_SEEDS, Case, cases_in
 
 @dataclass(frozen=True)
 class Exam:
-    """A lab, and the seeds on which each case must pass. The file `secret` has added the cases `hidden`.
+    """A lab, and the seeds on which each case must pass. The `hidden` cases come from the file `secret`.
 
     `trusted` solutions run without the sandbox.
     """
@@ -35,7 +35,7 @@ class Exam:
 
 
 def lab_named(name: str, own: Lab | None, where: Path) -> Lab:
-    """The lab that the file `where` names. Raises UsageError unless it is `own`, or a bundled one if that is None."""
+    """Look up the lab named in the file `where`. Raises UsageError unless it is `own`, or bundled if `own` is None."""
     if own is not None and own.name != name:
         raise UsageError(f"{where} is for the lab {name!r}, but --lab specifies {own.name!r}")
     if own is None and name not in LABS:

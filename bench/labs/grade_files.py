@@ -1,4 +1,4 @@
-"""Grades as the content of files: tables for the teacher, and feedback that reveals no seed for each student."""
+"""Formats grades as tables for the teacher, and as student feedback that does not reveal the seeds."""
 
 import csv
 import io

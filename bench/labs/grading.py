@@ -1,4 +1,4 @@
-"""Runs the cases of a lab on a solution, and gives points. The student's processes have no say in the result."""
+"""Runs a lab's cases on a solution and awards points. Scoring happens outside the student's processes."""
 
 import os
 import shlex
@@ -20,7 +20,7 @@ from .solutions import system_name
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """The result of a case. A failed case has a reason, the seed, the command that repeats it, and mostly a page."""
+    """The result of a case. A failure has a reason, a seed, a command to reproduce it, and usually a report `page`."""
 
     number: int
     case: str
@@ -43,7 +43,7 @@ class Grade(msgspec.Struct, frozen=True):
 
 
 def mark(exam: Exam, number: int, folder: Path) -> Mark:
-    """Run a case (numbered from 1) on each seed, up to the first that fails. Nothing is kept or explained."""
+    """Run a case (numbered from 1) on each seed until one fails. No run is saved."""
     case = exam.cases[number - 1]
     for seed in exam.seeds:
         if reason := _attempt(_test(exam, number, folder, seed)):
@@ -53,23 +53,23 @@ def mark(exam: Exam, number: int, folder: Path) -> Mark:
 
 
 def with_page(exam: Exam, marked: Mark, folder: Path, runs: Path) -> Mark:
-    """Repeat a failed case, and keep and explain it below `runs`. There is no page if the nodes do not start."""
+    """Rerun a failed case, and save it with a report under `runs`. There is no report if the nodes fail to start."""
     if marked.seed is None:
         return marked
     test = _test(exam, marked.number, folder, marked.seed)
     try:
-        kept = run(test, run_path(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
+        saved = run(test, run_path(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
     except RunDirectoryError:
         raise
-    except Exception:  # The mark has the reason, and stands without a page.
+    except Exception:  # The mark is still valid without a report.
         return marked
-    if kept.interrupted:
+    if saved.interrupted:
         raise KeyboardInterrupt
-    return msgspec.structs.replace(marked, page=encodable(str(kept.directory / REPORT)) if kept.directory else "")
+    return msgspec.structs.replace(marked, page=encodable(str(saved.directory / REPORT)) if saved.directory else "")
 
 
 def mark_with_page(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
-    """Both steps at once."""
+    """Run a case, and save a report if it fails."""
     return with_page(exam, mark(exam, number, folder), folder, runs)
 
 
@@ -107,7 +107,7 @@ def _attempt(test: Test) -> str:
         if isinstance(error.__cause__, WorldError):
             raise error.__cause__ from None  # The machine is at fault, not the solution.
         return str(error)
-    except Exception as error:  # Odd data of one solution must not end the grading of a class.
+    except Exception as error:  # One solution's malformed data must not abort grading for the whole class.
         return f"the case could not be checked: {type(error).__name__}: {sentence_of(error)}"
 
 
@@ -118,7 +118,7 @@ def _command(exam: Exam, number: int, folder: Path, seed: int) -> str:
 
 
 def _quoted(word: str) -> str:
-    """A word for the shell. Control characters, and bytes that are no UTF-8, are written as numbers."""
+    """Quote a word for the shell, with hex escapes for control characters and non-UTF-8 bytes."""
     if word.isprintable():
         return shlex.quote(word)
     letters = (chr(byte) if 32 <= byte < 127 and byte not in b"\\'" else f"\\x{byte:02x}" for byte in os.fsencode(word))

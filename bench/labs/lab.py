@@ -70,7 +70,7 @@ class Case(Workload):
 
 
 def case(part: Part, points: int, *, servers: int | None = None, clients: int = 2) -> Callable[[Script], Case]:
-    """Make a case of a function that takes a `Scenario`. Its docstring must state all that it demands."""
+    """Turn a function that takes a `Scenario` into a case. Its docstring must state all of its requirements."""
     checkers: tuple[Checker, ...] = catalogue.workload(part.workload).checkers if part.workload else (_ByScript(),)
     return lambda script: Case(
         name=script.__name__,
@@ -95,8 +95,8 @@ def cases_of(lab: str) -> tuple[Case, ...]:
 
 def cases_in(module: ModuleType) -> tuple[Case, ...]:
     """The cases of a module, in the order of their definitions."""
-    found = [(name, value) for name, value in vars(module).items() if isinstance(value, Case)]
-    return tuple(replace(each, name=name, place=f"{module.__name__}:{name}") for name, each in found)
+    cases = [(name, value) for name, value in vars(module).items() if isinstance(value, Case)]
+    return tuple(replace(each, name=name, place=f"{module.__name__}:{name}") for name, each in cases)
 
 
 def numbered(prefix: str, count: int) -> tuple[str, ...]:
@@ -105,7 +105,7 @@ def numbered(prefix: str, count: int) -> tuple[str, ...]:
 
 
 class _ByScript:
-    """The checker of a part whose operations only pass the orders of the script to the servers."""
+    """The no-op checker for a part without a workload, whose scripts check the responses themselves."""
 
     name = "history"
 

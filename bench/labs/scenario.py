@@ -1,4 +1,4 @@
-"""The interface of a lab case to its run: operations, faults, simulated time, and demands."""
+"""The API for lab cases: operations, faults, simulated time and assertions."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
@@ -25,9 +25,9 @@ from ..runtimes.runtime import Runtime
 from ..runtimes.simulated.runtime import Simulation
 
 PATIENCE: Final = 10_000
-"""The milliseconds within which an operation must be answered, unless a case says otherwise."""
+"""The default timeout of an operation, in milliseconds."""
 SLICE: Final = 5
-"""The milliseconds between two looks at the nodes."""
+"""The interval at which nodes are polled, in milliseconds."""
 
 
 class _CaseFailedError(Exception):
@@ -41,7 +41,7 @@ def play(
     world: Runtime,
     test: Test,
 ) -> None:
-    """Run a script to its end, or to the first demand that is not met."""
+    """Run a script until it ends or a requirement fails."""
     if not isinstance(world, Simulation):
         raise UsageError("a lab case runs only in simulated mode")
     scenario = Scenario(runner, world, test)
@@ -57,8 +57,8 @@ def play(
 class Scenario:
     """A running case. Times are milliseconds of simulated time, and clients are numbered from 0.
 
-    The history is judged after the case, so a script need not compare the answers. `watchers` are called whenever time
-    has passed, at least every SLICE milliseconds.
+    The history is checked after the case, so a script need not verify responses. `watchers` are called whenever time
+    advances, at least every SLICE milliseconds.
     """
 
     def __init__(self, runner: Runner, world: Simulation, test: Test) -> None:
@@ -76,14 +76,14 @@ class Scenario:
         self._faults: list[int] = []
         self._units, self._words = count(), count(1)
 
-    # Time and demands
+    # Time and assertions
 
     @property
     def now(self) -> float:
         return self.world.now / MILLISECOND
 
     def wait(self, ms: float, until: Callable[[], object] = lambda: False) -> bool:
-        """Let time pass, but no longer than until the condition holds. Returns whether it holds."""
+        """Advance time by `ms`, or until the condition holds. Return whether it holds."""
         end = self.world.now + round(ms * MILLISECOND)
         while not until():
             if self.world.now >= end:
@@ -105,11 +105,11 @@ class Scenario:
     # Operations
 
     def word(self) -> str:
-        """A text that no other operation of the case writes."""
+        """Return a string that is unique within the case."""
         return f"{next(self._words)} "
 
     def invoke(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Invocation:
-        """Begin an operation, after the client's last one was answered."""
+        """Start an operation, after waiting for the client's previous one to complete."""
         if client in self._open:
             self.finish(self._open[client])
         op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.world.now)
@@ -118,19 +118,19 @@ class Scenario:
         return op
 
     def finish(self, *ops: Invocation, within: float = PATIENCE, unless: Callable[[], object] = lambda: False) -> None:
-        """Demand answers to these operations, by default to all open ones, unless the condition holds first."""
+        """Require these operations (default: all open ones) to complete in time, or `unless` to become true first."""
         ops = ops or tuple(self._open.values())
         if not self.wait(within, lambda: all(op.operation in self.answers for op in ops) or unless()):
             self._unanswered(next(op for op in ops if op.operation not in self.answers), within)
 
     def ask(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Value:
-        """Invoke an operation, demand its answer, and return the output."""
+        """Invoke an operation, require it to complete, and return its output."""
         op = self.invoke(f, key, input, client)
         self.finish(op)
         return self.answers[op.operation]
 
     def expect(self, output: Value, f: str, key: Value = "x", input: Value = None, client: int = 0) -> None:
-        """Invoke an operation, and demand this output."""
+        """Invoke an operation, and require this output."""
         op = self.invoke(f, key, input, client)
         self.finish(op)
         got = self.answers[op.operation]
@@ -141,7 +141,7 @@ class Scenario:
         return self.invoke("append", key, self.word(), client)
 
     def silence(self, ops: Iterable[Invocation], ms: float, although: str) -> None:
-        """Demand that none of the operations is answered for this time."""
+        """Require that none of the operations completes within `ms`."""
         ops = list(ops)
         self.wait(ms, lambda: any(op.operation in self.answers for op in ops))
         for op in ops:
@@ -152,11 +152,11 @@ class Scenario:
     def busy(
         self, request: Callable[[int], Request], clients: Iterable[int] = (), *, pause: float = 20, within: float = 0
     ) -> None:
-        """Keep clients (default: all) requesting until `rest`. With `within`, each answer must come in that time."""
+        """Keep clients (default: all) sending requests until `rest`. `within` is an optional timeout for each."""
         self._busy |= dict.fromkeys(clients or self.clients, (request, pause, within))
 
     def rest(self) -> None:
-        """End the work of busy clients, and demand answers to all open operations."""
+        """Stop the busy clients, and require all open operations to complete."""
         self._busy.clear()
         self.finish()
 
@@ -187,7 +187,7 @@ class Scenario:
     def tear(self, *servers: str, seen: int = 1 << 60) -> int:
         """Kill the first of these servers (default: all) whose handler writes more than once, between two writes.
 
-        With `seen`, only a sequence of writes counts that came at most so often since the case first called `tear`.
+        With `seen`, only write sequences that have occurred at most that many times since the first `tear` qualify.
         """
         trigger = Trigger(moment="writes", n=seen, node=",".join(servers or self.servers))
         return self.inject("kill", "trigger", at=trigger)
@@ -215,11 +215,11 @@ class Scenario:
         return self.inject("messages.loss", *nodes, shape="replies", rate=1.0)
 
     def duplicate(self, rate: float, ms: int, shape: str = "") -> int:
-        """Deliver a part of the messages again, up to this time later."""
+        """Redeliver a fraction `rate` of the messages, up to `ms` later."""
         return self.inject("messages.duplicate", rate=rate, delay=ms * MILLISECOND, shape=shape)
 
     def unreliable(self, rate: float = 0.1, shape: str = "") -> list[int]:
-        """Lose a part of the messages, duplicate as many, and delay as many by up to 30 ms."""
+        """Drop, duplicate and delay (by up to 30 ms) messages, each with probability `rate`."""
         late = self.inject("messages.delay", rate=rate, delay=30 * MILLISECOND, shape=shape)
         return [late, self.inject("messages.loss", rate=rate, shape=shape), self.duplicate(rate, 100, shape)]
 
@@ -236,11 +236,13 @@ class Scenario:
         return [name for name in among or self.servers if roles.get(name) == role]
 
     def only(self, role: str, among: Iterable[str] = ()) -> str:
-        """Demand that exactly one of the servers reports this role within 5 s, and return it."""
+        """Require exactly one of the servers to report this role within 5 s, and return it."""
         among = list(among or self.servers)
         if not self.wait(5000, lambda: len(self.having(role, among)) == 1):
-            found = " and ".join(self.having(role, among)) or "none"
-            self.fail(f"role() must be {role!r} on exactly one of {', '.join(among)} within 5 s; got {found}", among[0])
+            holders = " and ".join(self.having(role, among)) or "none"
+            self.fail(
+                f"role() must be {role!r} on exactly one of {', '.join(among)} within 5 s; got {holders}", among[0]
+            )
         return self.having(role, among)[0]
 
     def others(self, *servers: str) -> list[str]:
@@ -249,19 +251,19 @@ class Scenario:
         return self.random.sample(rest, len(rest))
 
     def probes(self, types: Mapping[str, type | tuple[type, ...]]) -> dict[str, dict[str, Any]]:
-        """The result of `probe()` of each server that is up. Demands that it has entries of these types."""
+        """Return the `probe()` result of each running server, and require entries of these types."""
         nodes: dict[str, Any] = self.world.nodes
-        found = {name: nodes[name].probe() for name in self.servers if name in nodes}
-        for name, probe in found.items():
+        results = {name: nodes[name].probe() for name in self.servers if name in nodes}
+        for name, probe in results.items():
             for key, kind in types.items():
                 if not isinstance(probe, dict) or not isinstance(probe.get(key, ...), kind):
                     self.fail(
                         f"probe() of {name} returned {probe!r:.100}, but the handout requires a valid {key!r}", name
                     )
-        return found
+        return results
 
     def require_small(self, servers: Iterable[str], kilobytes: int, after: str) -> None:
-        """Demand that the memory and the disk of each server hold no more than this together."""
+        """Require each server's memory and disk to total at most `kilobytes`."""
         for name in servers:
             size = self.world.size(name) // 1000
             self.require(size <= kilobytes, f"{name} holds {size:,} kB {after} (limit: {kilobytes} kB)", name)
@@ -293,8 +295,8 @@ class Scenario:
             op = self._open.get(client)
             if op is None and self.now >= self._next.get(client, 0):
                 self._next[client] = self.now + self.random.uniform(0, 2 * pause)
-                wanted = request(client)
-                self.invoke(wanted.f, wanted.key, wanted.input, client)
+                next_request = request(client)
+                self.invoke(next_request.f, next_request.key, next_request.input, client)
             elif op is not None and 0 < within < self.now - op.time / MILLISECOND:
                 self._unanswered(op, within)
 

@@ -36,13 +36,13 @@ def system_of(name: str) -> System:
     """The system with such a name. Raises UsageError if there is no such part or solution."""
     named = SOLUTION.fullmatch(name)
     assert named is not None
-    mode, own, wanted, folder = named.groups("")
+    mode, own, part_name, folder = named.groups("")
     labs = (
         [catalogue.from_folder(Path(unquote(own, errors="surrogateescape")))] if own else map(catalogue.bundled, LABS)
     )
-    found = next(((lab, each.part) for lab in labs for each in lab.cases if each.part.name == wanted), None)
+    found = next(((lab, each.part) for lab in labs for each in lab.cases if each.part.name == part_name), None)
     if found is None:
-        raise UsageError(f"{name}: there is no lab {wanted!r}: choose from {', '.join(LABS)}")
+        raise UsageError(f"{name}: there is no lab {part_name!r}: choose from {', '.join(LABS)}")
     lab, part = found
     folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)  # bytes that are no UTF-8
     sources = read_sources(Path(folder), lab.given)

@@ -73,11 +73,11 @@ def node_class(name: str, *, client: bool) -> type[Node]:
     """A class of the solution, or of another module if it is named like `given.Pinger`. Raises ContractError."""
     module, _, attribute = name.rpartition(".")
     solution = import_module("solution")
-    found = getattr(import_module(module) if module else solution, attribute, None)
+    candidate = getattr(import_module(module) if module else solution, attribute, None)
     base = ClientNode if client else Node
-    if not (isinstance(found, type) and issubclass(found, base)):
+    if not (isinstance(candidate, type) and issubclass(candidate, base)):
         raise ContractError(f"solution.py needs a class {attribute}(splitbrain.{base.__name__})")
-    return found
+    return candidate
 
 
 def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:

@@ -15,18 +15,18 @@ from .handouts import MARKER, lab_in
 from .sources import LARGEST, TOO_LARGE
 
 LITTER: Final = frozenset((".git", ".DS_Store", "__MACOSX", "__pycache__"))
-"""The names of entries that programs leave, and that no student has handed in."""
+"""Entries that tools generate, which are not part of a submission."""
 SOLUTION: Final = "solution.py"
 DEEPEST: Final = 8
-"""The number of folders inside each other in which a solution is looked for."""
+"""The maximum folder depth at which a solution is searched for."""
 CARRIERS: Final = frozenset((".py", ".ipynb", ".zip", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".7z", ".rar"))
-"""The endings of files in which a solution could be."""
+"""Suffixes of files that could contain a solution."""
 
 Read = Callable[[PurePosixPath], bytes]
 
 
 def name_of(entry: Path) -> str:
-    """The name of a submission. Bytes that are no UTF-8, as old zip files leave them, are written as numbers."""
+    """Return a submission's name, escaping non-UTF-8 bytes such as old zip files produce."""
     return os.fsencode(entry.name).decode(errors="backslashreplace")
 
 
@@ -66,9 +66,9 @@ def passed_over(entry: Path, lab: str) -> list[PurePosixPath]:
     try:
         if os.path.isdir(entry):
             files = list(_files(entry))
-            found = _unused(files, lab, lambda file: _read(entry / file))
-            archives = [each for each in files if each.suffix.lower() == ".zip" and each not in found]
-            return found + [archive / each for archive in archives for each in passed_over(entry / archive, lab)]
+            unused = _unused(files, lab, lambda file: _read(entry / file))
+            archives = [each for each in files if each.suffix.lower() == ".zip" and each not in unused]
+            return unused + [archive / each for archive in archives for each in passed_over(entry / archive, lab)]
         if entry.suffix.lower() == ".zip":
             _require_ordinary(entry)
             with _opened(entry) as (sizes, read):
@@ -97,14 +97,14 @@ def _unused(files: Collection[PurePosixPath], lab: str, read: Read) -> list[Pure
 
 
 def _imported(solution: PurePosixPath, files: Collection[PurePosixPath], read: Read) -> set[PurePosixPath]:
-    """The solution, and the files beside it that it imports, also through each other."""
-    found, waiting = {solution}, [solution]
+    """Return the solution and the sibling files that it imports, directly or indirectly."""
+    reached, waiting = {solution}, [solution]
     while waiting:
         lines = re.findall(r"(?m)^.*\bimport\b.*", read(waiting.pop()).decode(errors="replace"))
         named = {solution.with_name(f"{word}.py") for word in re.findall(r"\w+", " ".join(lines))}
-        waiting += [file for file in named - found if file in files]
-        found.update(waiting)
-    return found
+        waiting += [file for file in named - reached if file in files]
+        reached.update(waiting)
+    return reached
 
 
 def _from_file(file: Path, lab: str, unpacked: Path) -> Path:
@@ -151,7 +151,7 @@ def _opened(file: Path) -> Iterator[tuple[Mapping[PurePosixPath, int], Read]]:
 
 
 def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosixPath | None:
-    """The folder of solution.py. Of several, that which was started for this lab counts, and then the outermost."""
+    """Return the folder of solution.py. Among several, prefer one marked for this lab, then the outermost."""
 
     def rank(folder: PurePosixPath) -> tuple[bool, int]:
         return folder / MARKER not in files or lab_in(read(folder / MARKER)) != lab, len(folder.parts)
@@ -167,18 +167,18 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosix
 
 
 def _only(files: Collection[PurePosixPath]) -> PurePosixPath:
-    """The file that must be the solution, although it has another name."""
-    found = [each for each in files if each.suffix.lower() in (".py", ".zip") and each.name != "given.py"]
-    if len(found) != 1:
+    """Return the only Python or zip file, which must be the solution. Raises UsageError unless there is exactly one."""
+    candidates = [each for each in files if each.suffix.lower() in (".py", ".zip") and each.name != "given.py"]
+    if len(candidates) != 1:
         raise UsageError(f"it has no {SOLUTION}")
-    return found[0]
+    return candidates[0]
 
 
 def _files(folder: Path) -> Iterator[PurePosixPath]:
     """The files in a folder and below it. Links to folders are not followed."""
     os.listdir(folder)  # raises the error that `walk` would hide
-    for place, folders, names in os.walk(folder):
-        inner = PurePosixPath(*Path(place).relative_to(folder).parts)
+    for parent, folders, names in os.walk(folder):
+        inner = PurePosixPath(*Path(parent).relative_to(folder).parts)
         folders[:] = [name for name in folders if len(inner.parts) < DEEPEST and not _hidden(inner / name)]
         yield from (inner / name for name in names if not _hidden(inner / name))
 

@@ -55,7 +55,7 @@ class Workers:
 
 @contextmanager
 def _fixed_hashes() -> Iterator[None]:
-    """Give new processes the hashes of the sandbox, so that the sets of a trusted solution have the same order."""
+    """Give new processes the sandbox's hash seed, so that a trusted solution iterates sets in the same order."""
     before = os.environ.get(HASHES)
     os.environ[HASHES] = "0"
     try:

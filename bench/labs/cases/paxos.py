@@ -20,7 +20,7 @@ LOG = Part(
 
 
 class Peers:
-    """Gives orders to the peers, each through a client of its own, and checks every decision that they report."""
+    """Drives each peer through a dedicated client, and checks every decision that the peers report."""
 
     def __init__(self, run: Scenario) -> None:
         self.run = run
@@ -41,12 +41,12 @@ class Peers:
             self.run.ask("done", name, (instance, None), self.run.servers.index(name))
 
     def decide(self, instances: Iterable[int], peers: Sequence[str] = ()) -> None:
-        """Demand that these peers (default: all) learn the decisions."""
-        wanted = [(name, instance) for instance in instances for name in peers or self.run.servers]
+        """Require these peers (default: all) to learn the decisions."""
+        expected = [(name, instance) for instance in instances for name in peers or self.run.servers]
 
         def missing() -> list[tuple[str, int]]:
             probes = self.run.probes(PEER)
-            return [(name, instance) for name, instance in wanted if instance not in probes[name]["decided"]]
+            return [(name, instance) for name, instance in expected if instance not in probes[name]["decided"]]
 
         if not self.run.wait(PATIENCE, lambda: not missing()):
             name, instance = missing()[0]
@@ -59,7 +59,7 @@ class Peers:
             self.run.require(probe[key] == number, f"{name}'s {key} {after}: expected {number}, got {probe[key]}", name)
 
     def each_proposes(self, first: int) -> None:
-        """Let each peer propose in an instance of its own, so that all hear from all."""
+        """Have each peer propose in a separate instance, so that every peer hears from every other."""
         for instance, name in enumerate(self.run.servers, first):
             self.begin(instance, [name])
             self.decide([instance])
@@ -267,7 +267,7 @@ def peers_are_killed_between_writes(run: Scenario) -> None:
     run.unreliable(0.2, "servers")
     for instance in range(40):
         for proposer in run.others():
-            fault = run.tear(*run.others(proposer))  # The proposer stays up, because its order is sent only once.
+            fault = run.tear(*run.others(proposer))  # The proposer stays up: its request is sent only once.
             peers.begin(instance, [proposer])
             run.wait(run.random.choice((0, 5, 50)), run.down)
             run.heal(fault)
@@ -298,9 +298,11 @@ def promises_are_synced(run: Scenario) -> None:
     ballot = run.probes(SERVER)[leader]["promised"]
     stores.appends(run)
     run.restart(absent)
-    kept = run.probes(SERVER)[absent]["promised"]
+    recovered = run.probes(SERVER)[absent]["promised"]
     run.require(
-        kept >= ballot, f"{absent} voted in ballot {ballot} or later, but restarted with promise {kept}", absent
+        recovered >= ballot,
+        f"{absent} voted in ballot {ballot} or later, but restarted with promise {recovered}",
+        absent,
     )
     stores.recover(run)
 

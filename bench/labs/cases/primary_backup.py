@@ -19,7 +19,7 @@ A, B, C = range(3)
 
 
 class Pingers:
-    """The clients c0, c1 and c2, which play servers for the view service."""
+    """Drives the clients c0, c1 and c2, which act as servers for the view service."""
 
     def __init__(self, run: Scenario) -> None:
         self.run = run
@@ -42,12 +42,12 @@ class Pingers:
             run.wait(end - run.now)
 
     def expect(self, primary: int | None, backup: int | None, after: str, number: int | None = None) -> None:
-        """Demand a view with the present incarnations of these servers."""
+        """Require a view with the current incarnations of these servers."""
         view: Any = self.run.ask("view", None, client=3)
-        wanted = tuple(None if each is None else (f"c{each}", self.epochs[each]) for each in (primary, backup))
+        expected = tuple(None if each is None else (f"c{each}", self.epochs[each]) for each in (primary, backup))
         self.run.require(isinstance(view, tuple) and len(view) == 3, f"GetView returned {view!r:.80}")
         got = f"view {view[0]} has primary {view[1]} and backup {view[2]}"
-        self.run.require(view[1:] == wanted, f"{after}, {got}; expected {wanted[0]} and {wanted[1]}")
+        self.run.require(view[1:] == expected, f"{after}, {got}; expected {expected[0]} and {expected[1]}")
         self.run.require(number in (None, view[0]), f"{after}, the view number is {view[0]}; expected {number}")
 
     def settled(self, *, synced: bool = True) -> "Pingers":
@@ -147,12 +147,14 @@ def clients_remember_the_view(run: Scenario) -> None:
     """During 100 operations without faults, the view service gets at most 10 messages from the client, and at most two
     in 25 ms from each server. Then the view service is cut off, and the store must still respond."""
     _members(run)
-    begun, asked, pinged = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
+    begun, queries, pings = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
     stores.appends(run, 100)
-    asked, pinged = run.world.sent(["c0"], ["vs"]) - asked, run.world.sent(run.servers, ["vs"]) - pinged
-    run.require(asked <= 10, f"c0 sent {asked} messages to the view service during 100 operations (limit: 10)", "c0")
-    most = 6 * int((run.now - begun) / 25 + 1)
-    run.require(pinged <= most, f"the servers sent {pinged} messages to the view service (limit: {most})")
+    queries, pings = run.world.sent(["c0"], ["vs"]) - queries, run.world.sent(run.servers, ["vs"]) - pings
+    run.require(
+        queries <= 10, f"c0 sent {queries} messages to the view service during 100 operations (limit: 10)", "c0"
+    )
+    limit = 6 * int((run.now - begun) / 25 + 1)
+    run.require(pings <= limit, f"the servers sent {pings} messages to the view service (limit: {limit})")
     run.isolate("vs")
     run.wait(1000)
     stores.appends(run, 3)

@@ -30,19 +30,19 @@ def members(run: Scenario, group: str) -> list[str]:
 
 
 def order(run: Scenario, f: str, argument: Value, *, possible: bool = True) -> None:
-    """Let the last client give an order to the master, and demand the right answer."""
+    """Send a request to the master from the last client, and require that it returns `possible`."""
     run.expect(possible, f, CONFIGURATION, argument, run.clients[-1])
 
 
 def configuration(run: Scenario, number: int = -1, client: int = -1) -> tuple[int, tuple[str, ...], tuple[str, ...]]:
     """Query a configuration, and return its number, the owners of the shards, and the names of the groups."""
-    found: Any = run.ask("query", CONFIGURATION, number, run.clients[client])
-    match found:
+    response: Any = run.ask("query", CONFIGURATION, number, run.clients[client])
+    match response:
         case (int(got), tuple(owners), tuple(groups)) if len(owners) == SHARDS and number in (-1, got):
             names = tuple(group for group in GROUPS if (group, tuple(members(run, group))) in groups)
             if len(names) == len(groups) and all(owner in (names or [""]) for owner in owners):
                 return got, owners, names
-    return run.fail(f"query({number}) returned {found!r:.200}, which is not the requested configuration")
+    return run.fail(f"query({number}) returned {response!r:.200}, which is not the requested configuration")
 
 
 def owned(run: Scenario, group: str, least: int = 1) -> list[str]:
@@ -53,7 +53,7 @@ def owned(run: Scenario, group: str, least: int = 1) -> list[str]:
 
 
 def keep_moving(run: Scenario, pause: float) -> None:
-    """Keep the last client giving random orders."""
+    """Keep the last client sending random joins, leaves and moves."""
 
     def request(client: int) -> Request:
         f, group = run.random.choice(("join", "leave", "move", "move")), run.random.choice(GROUPS)

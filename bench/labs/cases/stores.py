@@ -17,7 +17,7 @@ def mixed(run: Scenario, keys: Sequence[str] = "xy") -> Callable[[int], Request]
 
 
 def appends(run: Scenario, count: int = 1, client: int = 0, key: str = "x") -> None:
-    """Demand answers to some appends, one after the other."""
+    """Run `count` appends sequentially, and require each to complete."""
     for _ in range(count):
         run.finish(run.append(key, client))
 
@@ -29,7 +29,7 @@ def reads(run: Scenario, keys: Sequence[str] = "xy") -> None:
 
 
 def recover(run: Scenario, keys: Sequence[str] = "xy") -> None:
-    """End all faults, and demand that every client is served."""
+    """End all faults, and require every client to complete its operation and read the keys."""
     run.heal()
     run.rest()
     reads(run, keys)

@@ -11,7 +11,7 @@ from .stores import appends
 
 @dataclass(frozen=True)
 class Group:
-    """Three servers with a replicated log, and functions that demand an answer to a write and to a read of them."""
+    """Three servers with a replicated log. `write` and `read` each run an operation that must complete."""
 
     run: Scenario
     servers: Sequence[str]
@@ -19,9 +19,9 @@ class Group:
     read: Callable[[], object]
 
     def tear_rare_writes(self, count: int) -> None:
-        """Kill servers in their rare sequences of writes, such as compactions, during this number of operations.
+        """Run `count` writes, killing servers within rare disk write sequences such as compactions.
 
-        Most victims are followers: the damage of a leader is often repaired by its successor.
+        Most victims are followers, because a leader's damaged state is often repaired by its successor.
         """
         run, aim = self.run, None
         self.write()
@@ -96,11 +96,11 @@ def tearing(run: Scenario, pause: float) -> Iterator[None]:
             while run.now < until:
                 yield
 
-    going: Any = steps()
+    driver: Any = steps()
 
     def watcher() -> None:
-        if not going.gi_running:  # A fault that begins or ends calls the watchers too.
-            next(going)
+        if not driver.gi_running:  # A fault that begins or ends calls the watchers too.
+            next(driver)
 
     run.watchers.append(watcher)
     yield

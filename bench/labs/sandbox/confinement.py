@@ -1,7 +1,7 @@
-"""Takes all rights from this process but those to compute and to use the sockets that it has.
+"""Restricts this process to computing and using its existing sockets.
 
-A seccomp filter allows a few system calls, none of which takes a path, makes a socket or reaches another process. It
-needs no privileges and no namespaces, so it also works inside a container.
+A seccomp filter allows a few system calls, none of which takes a path, creates a socket or reaches another process. It
+needs no privileges or namespaces, so it also works inside a container.
 """
 
 import ctypes
@@ -18,7 +18,7 @@ from typing import Final
 MEMORY: Final = 256 << 20
 """The address space of a node, in bytes."""
 SECONDS: Final = 20
-"""The processor time of one life of a node."""
+"""The CPU time limit of one node process."""
 
 _NOBODY: Final = 65534
 _MACHINES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
@@ -34,7 +34,7 @@ _ALLOWED: Final = {
     "rt_sigreturn": (15, 139),
     "sendto": (44, 206),
 }
-"""The numbers of the allowed system calls on each of the machines."""
+"""The allowed system calls, with their numbers in the order of `_MACHINES`."""
 
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM
@@ -56,7 +56,7 @@ def limit(*, for_good: bool = True) -> None:
 
 @contextmanager
 def limited() -> Iterator[None]:
-    """Apply the limits, and lift that of the processor time afterwards."""
+    """Apply the limits, and restore the CPU time limit afterwards."""
     import resource
 
     before = resource.getrlimit(resource.RLIMIT_CPU)
@@ -66,7 +66,7 @@ def limited() -> Iterator[None]:
 
 
 def prepared() -> Callable[[], None]:
-    """A function that gives up the rights of its process for good. It raises OSError if the kernel refuses."""
+    """Return a function that irreversibly confines the calling process, or raises OSError if the kernel refuses."""
     if not AVAILABLE:
         return lambda: None
     column = list(_MACHINES).index(platform.machine())

@@ -1,4 +1,4 @@
-"""Runs the handlers of one life of a student's node, and reports their effects. Nothing here is trusted."""
+"""Runs a student node's handlers inside the sandbox, and reports their effects. Nothing here is trusted."""
 
 import io
 import signal
@@ -24,9 +24,9 @@ from . import confinement, wire
 from .packing import Packer, class_of, signature_of
 
 PATIENCE: Final = 1
-"""A handler is interrupted after it has computed for this many seconds, at the latest after twice as many."""
+"""A handler is interrupted after between one and two times this many CPU seconds."""
 SMALL: Final = 200
-"""The size in bytes up to which the result of `probe` goes with each reply, which spares the simulator a question."""
+"""A `probe` result of up to this many bytes is attached to each reply, which saves a round trip."""
 MOST_PRINTED: Final = 100_000
 """How many characters are kept of the text that one handler prints."""
 
@@ -48,7 +48,7 @@ class Guest:
         signal.setitimer(signal.ITIMER_PROF, PATIENCE, PATIENCE)
 
     def serve(self, channel: socket.socket) -> None:
-        """Answer the simulator until it closes the channel."""
+        """Handle the simulator's requests until it closes the channel."""
         with Guard():
             while True:
                 method, self.now, arguments = msgspec.msgpack.decode(wire.receive(channel.recv))
@@ -88,9 +88,9 @@ class Guest:
     def probe(self) -> bytes:
         node: Any = self._host.node
         self._offers_probe = False
-        found = node.probe()
-        if not self._encoded or found != self._probed:
-            probed = frozen(found, set())
+        current = node.probe()
+        if not self._encoded or current != self._probed:
+            probed = frozen(current, set())
             self._probed, self._encoded = probed, msgspec.msgpack.encode(self._packer.described(probed))
         self._offers_probe = len(self._encoded) <= SMALL
         return self._encoded
@@ -128,12 +128,12 @@ class Guest:
 
     def _interrupt(self, *_: object) -> None:
         if self._busy:
-            raise KeyboardInterrupt  # which `except Exception` in the loop does not catch
+            raise KeyboardInterrupt  # Not caught by `except Exception` in a student's loop.
         self._busy = True
 
 
 class _Printed(io.StringIO):
-    """The text that a handler prints. An endless loop that prints must end by its time, not by a lack of memory."""
+    """Captures a handler's output up to a limit, so that a printing loop times out instead of exhausting memory."""
 
     def write(self, text: str, /) -> int:
         super().write(text[: max(0, MOST_PRINTED - self.tell())])
@@ -162,7 +162,7 @@ class _ReportingDisk(Disk):
 
 
 def _sentence(error: BaseException) -> str:
-    """The error with the last line of the student's code that led to it."""
+    """Format the error with the innermost line of student code in its traceback."""
     if isinstance(error, KeyboardInterrupt):
         text = f"a handler computed for more than {PATIENCE} s without returning"
     elif isinstance(error, MemoryError):

@@ -38,7 +38,7 @@ def main() -> None:
         importer = Importer(msgspec.msgpack.decode(wire.receive(control.recv)))
         for code in importer.compiled.values():
             if isinstance(code, CodeType):
-                dotted_names(code)  # Each node would look for them again, which is a third of its start.
+                dotted_names(code)  # Warm the cache: this is a third of a node's startup time.
     confine = confinement.prepared()
     _hide_package()
     sys.meta_path[:] = [importer]

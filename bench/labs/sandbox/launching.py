@@ -1,4 +1,4 @@
-"""Starts launcher.py for the sources of a solution. It takes long to start, so the next run uses it again."""
+"""Starts launcher.py for a solution, and reuses it across runs because it is slow to start."""
 
 import atexit
 import os
@@ -19,7 +19,7 @@ SILENCE: Final = 60
 """The seconds that the simulator waits for a process. An endless loop ends sooner, by its processor time."""
 
 _IDLE: Final[dict[int, "Launcher"]] = {}
-"""The launcher that no run uses now, by the process that has started it."""
+"""The idle launcher, keyed by the pid of the process that started it."""
 
 
 class Launcher:
@@ -99,7 +99,10 @@ def end_idle() -> None:
 
 
 def _pair() -> tuple[socket.socket, socket.socket]:
-    """Two connected sockets. The first raises BlockingIOError after SILENCE; Python's timeout costs a call more."""
+    """Return a socket pair whose first socket raises BlockingIOError after `SILENCE` seconds.
+
+    Python's socket timeout would cost an extra system call.
+    """
     ours, theirs = socket.socketpair()
     for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
         ours.setsockopt(socket.SOL_SOCKET, option, struct.pack("ll", SILENCE, 0))

@@ -1,7 +1,7 @@
-"""Turns the values of nodes into what msgpack can hold, and back.
+"""Converts node values to and from msgpack.
 
-A message becomes an extension of msgpack, with the signature of its class and its fields. Messages cannot change, and
-most of them travel many times, as the entries of a log do. So each is translated once, and then remembered.
+A message becomes a msgpack extension holding its class signature and fields. Messages are immutable and often sent many
+times, as log entries are, so conversions are cached.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,9 +16,9 @@ from splitbrain.systems.codec import check_value
 from splitbrain.systems.node import Message
 
 REMEMBERED: Final = 1 << 20
-"""The size of all messages that are remembered, in bytes."""
+"""The size limit of the message cache, in bytes."""
 COPIES: Final = 64 << 20
-"""The maximum size of a message times the number of messages around it, each of which has a copy while it is read."""
+"""The limit on a message's size times its nesting depth. Each level holds a copy during decoding."""
 
 _MESSAGE, _SET = 1, 2
 _SCALARS: Final = frozenset((int, float, bool, type(None), str, bytes))
@@ -50,7 +50,7 @@ class Packer:
         self._size = 0
 
     def packed(self, value: Any, owner: Message | None = None) -> Any:
-        """A value that a node sends or stores. Raises ContractError if it cannot be the field of a message."""
+        """Pack a value that a node sends or stores. Raises ContractError if it is not a valid message field."""
         if known := self._by_identity.get(id(value)):
             return known[0]
         if type(value) is tuple:
@@ -69,7 +69,7 @@ class Packer:
         return packed
 
     def described(self, value: Any) -> Any:
-        """Any frozen value, such as the memory of a node. A text stands for each part that cannot be packed."""
+        """Pack any frozen value, such as a node's state. Parts that cannot be packed become their `repr`."""
         kind = type(value)
         if kind in _SCALARS:
             return value
@@ -85,18 +85,18 @@ class Packer:
             return repr(value)
 
     def unpacked(self, data: Any, depth: int = 0) -> Any:
-        """The inverse of `packed` and `described`. It uses the data up, and raises an exception for any other data."""
+        """Invert `packed` or `described`. Modifies `data` in place, and raises if it is malformed."""
         kind = type(data)
         if kind is Ext:
-            known = self._by_content.get(data.data)
-            return self._extension(data, depth + 1) if known is None else known
+            cached = self._by_content.get(data.data)
+            return self._extension(data, depth + 1) if cached is None else cached
         if kind is list:
-            for place, each in enumerate(data):
+            for index, each in enumerate(data):
                 kind = type(each)
-                if kind is Ext and (known := self._by_content.get(each.data)) is not None:
-                    data[place] = known
+                if kind is Ext and (cached := self._by_content.get(each.data)) is not None:
+                    data[index] = cached
                 elif kind not in _SCALARS:
-                    data[place] = self.unpacked(each, depth)
+                    data[index] = self.unpacked(each, depth)
             return tuple(data)
         if kind in _SCALARS:
             return data

@@ -69,8 +69,8 @@ class Sandbox:
 
     def memory(self, node: Node) -> Mapping[str, object]:
         assert isinstance(node, Proxy)
-        found = node.memory()
-        return {str(name): value for name, value in found.items()} if isinstance(found, dict) else {}
+        attributes = node.memory()
+        return {str(name): value for name, value in attributes.items()} if isinstance(attributes, dict) else {}
 
     def close(self, nodes: Iterable[Node]) -> Remarks:
         """End all processes."""
@@ -123,7 +123,7 @@ class _AnyTimer(type):
 
 
 class Proxy(ClientNode, metaclass=_AnyTimer):
-    """Stands for one life of a node of the class `kind`, which is made with these arguments."""
+    """Represents one incarnation of a sandboxed node, constructed as `kind(*arguments)`."""
 
     def __init__(self, sandbox: Sandbox, kind: str, arguments: Sequence[object], *, client: bool) -> None:
         self._sandbox = sandbox
@@ -166,17 +166,17 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
     def fire(self, ctx: Context, name: str) -> None:
         self._handle(ctx, "fire", name)
 
-    def _answer(self, question: str) -> bytes:
-        effects, _ = self._line.call(question, 0, ())
+    def _answer(self, method: str) -> bytes:
+        effects, _ = self._line.call(method, 0, ())
         if effects.error or not effects.value:
             raise self._line.failure(effects.error or _GARBLED)
         return effects.value
 
-    def _value(self, answer: bytes, question: str) -> object:
+    def _value(self, encoded: bytes, method: str) -> object:
         try:
-            return self._sandbox.packer.unpacked(msgspec.msgpack.decode(answer))
+            return self._sandbox.packer.unpacked(msgspec.msgpack.decode(encoded))
         except Exception:
-            raise self._line.failure(f"its {question} is not plain data") from None
+            raise self._line.failure(f"its {method} is not plain data") from None
 
     def _handle(self, ctx: Context, method: str, *arguments: object) -> None:
         now = ctx.now

@@ -1,4 +1,4 @@
-"""The data between the simulator and a confined node. It is msgpack, so reading it runs no code of the student."""
+"""The protocol between the simulator and a sandboxed node. It uses msgpack, so decoding runs no student code."""
 
 import socket
 from collections.abc import Callable
@@ -55,9 +55,9 @@ Action = Send | Timer | Complete | Put | Delete | Sync | Log
 
 
 class Effects(msgspec.Struct, array_like=True):
-    """The reply of a node: its `actions` in order, and the names of its running `timers`.
+    """A node's reply: its `actions` in order, and the names of its pending `timers`.
 
-    `value` is the encoded result of a question. After a handler it is that of `probe`, or empty.
+    `value` is the encoded result of a `probe` or `memory` call. After a handler, it is the `probe` result or empty.
     """
 
     actions: list[Action] = []
@@ -74,7 +74,7 @@ def send(channel: socket.socket, data: object) -> None:
 
 
 def receive(read: Callable[[int], bytes], largest: int = 1 << 32) -> bytes:
-    """Read one frame, which is all that the other side sends in its turn. Raises EOFError or OverflowError."""
+    """Read a frame. The peer sends only one per turn. Raises EOFError or OverflowError."""
     first = read(1 << 16)
     if len(first) == 4 + int.from_bytes(first[:4]):
         return first[4:]
