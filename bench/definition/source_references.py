@@ -16,7 +16,7 @@ _THIS_FILE: Final = "__file__"
 
 @dataclass(frozen=True)
 class Mentions:
-    """These are candidates. The caller checks which of them exist."""
+    """Candidate references in a source file. The caller checks which of them exist."""
 
     modules: frozenset[str] = frozenset()
     paths: frozenset[str] = frozenset()
@@ -26,7 +26,7 @@ class Mentions:
 
 @lru_cache(maxsize=1024)
 def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
-    """`package` has the parts of the name of the source's package, for relative imports."""
+    """Return the references in `source`. `package` is its package name in parts, for resolving relative imports."""
     try:
         with warnings.catch_warnings(action="ignore"):  # The user sees these when the file is imported.
             nodes = [*ast.walk(ast.parse(source))]

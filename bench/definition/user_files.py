@@ -1,7 +1,7 @@
-"""Finds the user's own files on which a test depends, without running any of them.
+"""Finds the user's files that a test depends on, without running them.
 
-These are the modules of the system and the workload, the programs of `--bin`, and all that these files import or name
-and that is not installed. A run records their hashes, so that it is never mixed up with a run of other code.
+These are the system and workload modules, the `--bin` programs, and the non-installed files that they import or name. A
+run records their hashes, so that it is never confused with a run of different code.
 """
 
 import hashlib
@@ -27,7 +27,7 @@ from .source_references import Mentions, mentions_in
 from .test import Test
 
 SCRIPTS: Final = frozenset((".py", ".js", ".mjs", ".ts", ".rb", ".lua", ".pl", ".sh", ".jar"))
-"""A file that a module names in a string counts if it is executable, or has such an ending. Others may be data."""
+"""A file named in a string counts as code if it is executable or has one of these suffixes."""
 SYSTEM_FOLDERS: Final = ("/usr", "/opt", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/nix", "/snap", "/proc", "/sys")
 
 
@@ -70,15 +70,15 @@ def programs_on_path(test: Test) -> dict[str, str]:
 
 def hashes(test: Test) -> dict[str, str]:
     """A short hash of the content of each of the user's files, by the file's name."""
-    found: dict[str, list[str]] = {}
+    digests_by_name: dict[str, list[str]] = {}
     for file in own_files(test):
         if digest := short_hash(file.path):
-            found.setdefault(file.name, []).append(digest)
+            digests_by_name.setdefault(file.name, []).append(digest)
     if is_simulated_compose_file(test.system, test.world):
         with suppress(UsageError):
             of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
-            found |= {name: [digest] for name, digest in of_services.items()}
-    return {name: " ".join(sorted(digests)) for name, digests in sorted(found.items())}
+            digests_by_name |= {name: [digest] for name, digest in of_services.items()}
+    return {name: " ".join(sorted(digests)) for name, digests in sorted(digests_by_name.items())}
 
 
 def short_hash(path: Path) -> str:
@@ -118,7 +118,7 @@ def is_installed(path: Path) -> bool:
 
 
 def is_in_project(path: Path) -> bool:
-    """Whether the file can be copied to another machine. An installed program may need its libraries and its place."""
+    """Return whether the file is portable to another machine. Installed programs may need their libraries and path."""
     if is_installed(path) or path.parent == Path(sysconfig.get_path("scripts")):
         return False
     if Path.cwd().name and path.is_relative_to(Path.cwd()):
@@ -154,7 +154,7 @@ def _words(command: str) -> list[str]:
 
 
 def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
-    """The source of a module: of the one that is loaded, or else the first in these folders."""
+    """Return the source file of a module: the loaded one, or else the first match in `folders`."""
     if module.partition(".")[0] in ("splitbrain", *sys.stdlib_module_names):
         return None
     stem = module.replace(".", "/")
@@ -171,16 +171,16 @@ def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
 
 
 def _reached_from(first: Sequence[UserFile]) -> set[UserFile]:
-    """The files, and all that they use. Of installed files, only those count that are in a package of `first`."""
+    """Return `first` and its transitive dependencies. Installed files count only if they share a package with it."""
     packages = {file.name.partition("/")[0] for file in first}
-    found, waiting = set(first), list(first)
+    reached, waiting = set(first), list(first)
     while waiting:
         for used in _used_by(waiting.pop()):
             is_own = not is_installed(used.path) or used.name.partition("/")[0] in packages
-            if is_own and used not in found:
-                found.add(used)
+            if is_own and used not in reached:
+                reached.add(used)
                 waiting.append(used)
-    return found
+    return reached
 
 
 def _used_by(file: UserFile) -> Iterator[UserFile]:

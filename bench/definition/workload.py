@@ -1,4 +1,4 @@
-"""`Workload` has the operations that clients request, and the checkers that judge the answers."""
+"""`Workload` defines the operations that clients request, and the checkers for the resulting history."""
 
 import random
 from collections.abc import Callable, Mapping
@@ -60,7 +60,7 @@ class Workload:
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
     script: Callable[..., None] | None = None
-    """Drives the whole run instead of `calls` and the fault schedule. Receives the runner, world and test."""
+    """Drives the whole run instead of `calls` and the fault schedule. Receives the runner, runtime and test."""
     expires: bool = False
     """Whether skipping time may legitimately change data or responses, for example through retention."""
     measure_suite: "Callable[[Test], Test | None] | None" = None
@@ -74,7 +74,7 @@ class Workload:
         return replace(self, checkers=self.weaker.get(level, self.checkers))
 
     def __post_init__(self) -> None:
-        """Raises UsageError for a checker that is none."""
+        """Raise UsageError if a checker lacks `name` or `check`."""
         object.__setattr__(self, "checkers", tuple(self.checkers))
         for checker in self.checkers:
             if not callable(getattr(checker, "check", None)) or not hasattr(checker, "name"):
@@ -82,7 +82,6 @@ class Workload:
                 raise argument_error("a checker must have a `name` and a `check` method", checker, instead)
 
     def __repr__(self) -> str:
-        """Its name and summary in a line."""
         return f"<Workload: {self.name}, {self.summary}>"
 
     def calls_of(self, test: "Test") -> Calls:
@@ -122,11 +121,11 @@ class Workload:
 
 
 def _is_read(model: Model, op: Invocation) -> bool:
-    """Asks the model's hint. A bundled model may know `get` as `read`, or the reverse."""
+    """Query `model.is_read`. A bundled model may treat `get` and `read` as synonyms."""
     names = READS & model.functions if op.f in model.others else {op.f}
-    asked = (Operation(process=op.process, f=f, key=op.key, input=op.input, call=0) for f in names)
+    candidates = (Operation(process=op.process, f=f, key=op.key, input=op.input, call=0) for f in names)
     try:
-        return any(map(model.is_read, asked))
+        return any(map(model.is_read, candidates))
     except Exception:  # The checker reports a model that raises.
         return False
 

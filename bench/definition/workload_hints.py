@@ -25,6 +25,8 @@ def closest_workloads(name: str, known: Collection[str]) -> list[str]:
     """The workloads that the user may have meant, most likely first."""
     words = re.findall("[a-z0-9]+", name.lower())
     spelled = "_".join(words)
-    equivalents = (meant for keywords, meant in EQUIVALENTS.items() if set(keywords.split()).intersection(words))
+    equivalents = (
+        workloads for keywords, workloads in EQUIVALENTS.items() if set(keywords.split()).intersection(words)
+    )
     exact = [spelled] if spelled in known else []
     return [*exact, *next(equivalents, ())] or get_close_matches(spelled, known, 3, 0.7)

@@ -1,6 +1,6 @@
-"""The plug-in for pytest: a test for each of many seeds.
+"""The pytest plug-in, which generates one test per seed.
 
-Every run of pytest loads this module, so it imports only modules that are loaded already or are very small.
+Every pytest run loads this module, so it imports only modules that are already loaded or very small.
 """
 
 import argparse
@@ -15,11 +15,10 @@ from .seeds import CAVEAT, NOTE, SEEDS, InterruptedFailureError, all_skipped, pr
 OVER: Final = "--splitbrain-time limit reached"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 SKIPPED: Final = "splitbrain_skipped"
-"""The attribute of the report of a seed that proved nothing, or for which there was no time."""
+"""The report attribute that marks a seed as inconclusive or skipped for lack of time."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """The options of the plug-in."""
     group = parser.getgroup("splitbrain", "tests with @splitbrain.seeds")
     group.addoption(
         "--splitbrain-seed",
@@ -112,9 +111,10 @@ class TimeShares:
 
 
 class SkippedSeeds:
-    """Fails the last seed of a test if all seeds that were tried proved nothing.
+    """Fails a test's last seed if every seed that ran was inconclusive.
 
-    With pytest-xdist, seeds run in several processes. So a report carries what the main process needs to count them.
+    With pytest-xdist, seeds run in several processes, so each report carries the data for counting them in the main
+    one.
     """
 
     def __init__(self) -> None:
@@ -175,5 +175,5 @@ def _seconds(text: str) -> float:
     try:
         return float(number) * UNITS[text[len(number) :] or "s"]
     except (KeyError, ValueError):
-        wanted = "expected a number with ms, s, m or h, as in 10m"
-        raise argparse.ArgumentTypeError(f"{text!r} is not a duration: {wanted}") from None
+        hint = "expected a number with ms, s, m or h, as in 10m"
+        raise argparse.ArgumentTypeError(f"{text!r} is not a duration: {hint}") from None

@@ -1,4 +1,4 @@
-"""Marks a test that is to be called with many seeds: by the plug-in for pytest (pytest_plugin.py), or in subtests."""
+"""The `@seeds` decorator, which runs a test once per seed through pytest_plugin.py or as unittest subtests."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -11,9 +11,9 @@ from splitbrain.errors import UsageError
 F = TypeVar("F", bound=Callable[..., object])
 
 SEEDS: Final = "_splitbrain_seeds"
-"""The attribute of a function that says with which seeds it is to be called."""
+"""The function attribute that holds a test's seeds."""
 EMPTY: Final = ("vacuous", "inert")
-"""The grades of runs that prove nothing."""
+"""The verdicts of runs that tested too little."""
 NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
 CAVEAT: Final = "Splitbrain caveat "
@@ -33,14 +33,14 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     Args:
         chosen: The number of seeds, starting at 0, or a list of seeds.
     """
-    found = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
-    if not found or not all(isinstance(seed, int) for seed in found):
+    values = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
+    if not values or not all(isinstance(seed, int) for seed in values):
         raise UsageError(
             f"seeds() takes the number of seeds, as in @splitbrain.seeds(200), or a list, not {chosen!r:.80}"
         )
 
     def mark(function: F) -> F:
-        setattr(function, SEEDS, found)
+        setattr(function, SEEDS, values)
         scope = function.__qualname__.rpartition(".")[0]
         return _as_method(function) if scope and not scope.endswith("<locals>") else function
 
@@ -57,12 +57,12 @@ def inconclusive(reason: str) -> Exception:
 
 
 def proved_nothing(error: BaseException) -> bool:
-    """Whether this is how `verify` skips a run. A skip for another reason, such as a missing program, is not."""
+    """Return whether `error` is the skip for an inconclusive run, as opposed to, say, a missing program."""
     return getattr(error, "is_inconclusive", False)
 
 
 def all_skipped(count: int, reason: str) -> str:
-    """The failure of a test of which so many seeds were tried, and skipped; the last one for this reason."""
+    """Return the failure message for a test whose `count` seeds were all skipped, the last one for `reason`."""
     which = "the only seed that was tried" if count == 1 else f"all {count} seeds that were tried"
     return f"this test is inconclusive: {which} had to be skipped\n  {reason}"
 
@@ -96,7 +96,7 @@ class _Subtests:
 
 
 def _as_method(function: F) -> F:
-    """The method, which tries all seeds itself if it is called without one: unittest does not know of them."""
+    """Wrap a method to run all seeds as subtests when unittest calls it without a seed."""
 
     @wraps(function)
     def each(self: Any, *args: Any, **named: Any) -> object:

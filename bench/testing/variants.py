@@ -1,8 +1,9 @@
-"""The further runs of a kept test that has passed. A harmless change of a server can make the test miss its bug:
+"""Variants of a regression test that passed. A harmless change to a server can make the test miss its bug:
 
-a file is renamed        the site is gone            stop the server at the sites that it has now
-one more random draw     another server leads        let the servers change places
-a longer timeout         a fault ends too early      stretch all times, and take other seeds
+change                 effect                     variant
+a file is renamed      the crash point is gone    use the current crash points
+one more random draw   another server leads       permute the servers
+a longer timeout       a fault ends too early     stretch all times, and use different seeds
 """
 
 import re
@@ -27,30 +28,31 @@ from ..runner.preparation import deploy, resolve
 from ..search.risky_settings import Run, with_aim
 
 STRETCHES: Final = (1, 2, 4)
-"""The factors for the times of a shrunk test. Each also has a seed of its own."""
+"""Time scale factors for a shrunk test. Each uses a different seed."""
 NEAREST_SITES: Final = 12
-"""The number of sites that a shrunk test tries in place of one that is gone, those with a similar name first."""
+"""How many crash points a shrunk test tries instead of a missing one, most similar names first."""
 AIMED_RUNS: Final = 4
-"""The most runs in which an aimed test tries all sites. It ends sooner if a run tries no new one."""
+"""The limit on runs that retry all crash or suspension points. For crash points, a run without a new one is the last.
+"""
 ALL_ORDERS: Final = 3
-"""So many servers are tried in each order. More are only rotated, which still lets each one be the leader."""
+"""Up to this many servers are fully permuted. More are only rotated, which still lets each be the leader."""
 
 
 def lost_sites(result: RunResult) -> list[str]:
-    """The sites at which the test is meant to stop a server, and at which this run did not."""
-    wanted = [*filter(None, map(_site_of, result.test.schedule if result.test.requests else ()))]
-    wanted += result.plan.blamed
-    return list(Counter(wanted) - Counter(_sites_hit(result)))
+    """Return the crash or suspension points that the test targets but this run did not hit."""
+    targeted = [*filter(None, map(_site_of, result.test.schedule if result.test.requests else ()))]
+    targeted += result.plan.blamed
+    return list(Counter(targeted) - Counter(_sites_hit(result)))
 
 
 def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
-    """The runs that stop the server at its present sites, in place of the lost ones."""
+    """Yield runs that target the server's current crash or suspension points instead of the missing ones."""
     test = result.test
     if result.plan.aim is not None:
         yield from _aimed_anew(test, run)
         return
     lost = lost_sites(result)[0]
-    if kind_of(lost) == STALL:  # A fix moves the locks, so threads stand at all points.
+    if kind_of(lost) == STALL:  # A fix moves the locks, so suspend threads at all points.
         plan = result.plan
         stalls = stalls_for(test.timeout)
         if plan.stalls:
@@ -66,8 +68,8 @@ def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
 
 
 def variants(test: Test) -> Iterator[Test]:
-    """The test with other seeds. A shrunk test also gets other times, and its servers in other places."""
-    if test.trace:  # It names each single event.
+    """Yield the test with different seeds. A shrunk test also gets stretched times and permuted servers."""
+    if test.trace:  # A trace fixes every event.
         return
     for more, factor in enumerate(STRETCHES):
         seeded = replace(test, seed=test.seed + more)
@@ -113,19 +115,19 @@ def _stretched(test: Test, factor: int) -> Test:
 
 
 def _with_other_servers(test: Test) -> Iterator[Test]:
-    """The test itself, and its copies in which servers of the same kind have changed places."""
+    """Yield the test and, if all servers are in one group, copies with the servers permuted."""
     yield test
     groups = deploy(resolve(test)[0], test).groups
     if len({*groups.values()}) > 1:
         return
-    places = range(len(groups))
-    rotations = ((*places[first:], *places[:first]) for first in places)
-    _, *orders = permutations(places) if len(places) <= ALL_ORDERS else rotations
+    indexes = range(len(groups))
+    rotations = ((*indexes[first:], *indexes[:first]) for first in indexes)
+    _, *orders = permutations(indexes) if len(indexes) <= ALL_ORDERS else rotations
     yield from (_in_order(test, [*groups], order) for order in orders)
 
 
 def _in_order(test: Test, servers: Sequence[str], order: Sequence[int]) -> Test:
-    """Clients get the servers in turn, so they move too: if n1 becomes n3, then c0 becomes c2, and c3 becomes c5."""
+    """Permute the servers and their round-robin clients: if n1 becomes n3 of three, c0 becomes c2 and c3 becomes c5."""
     count = len(servers)
     threads = [thread - thread % count + order[thread % count] for thread in range(test.clients)]
     names = {old: servers[new] for old, new in zip(servers, order, strict=True)}

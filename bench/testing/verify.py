@@ -44,7 +44,7 @@ __unittest = True  # leaves this module out of the tracebacks of unittest
 
 CAMPAIGN: Final = "verify"
 SECONDS: Final = 10.0
-"""How long a smaller case is looked for."""
+"""The time budget for shrinking."""
 ROWS: Final = 21
 """Number of lines for a failure, so that it fits on a screen with its commands and the lines of pytest."""
 
@@ -105,7 +105,7 @@ def verify(
 
 
 def _passes(result: RunResult) -> bool:
-    """Chosen requests are not expected to test much, and may be too few for a checker."""
+    """Return whether the run counts as a pass. Explicit requests may be too few to be conclusive, which is accepted."""
     if "unclear-response" in result.record.doubts:
         return False
     if result.grade == "inert" and result.plan.stalls and lost_sites(result):
@@ -114,7 +114,7 @@ def _passes(result: RunResult) -> bool:
 
 
 def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
-    """The first variant of a kept test that fails, or else the run that has passed. May raise SkipTest."""
+    """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
     lost, results = lost_sites(passed), [passed]
     moved = at_present_sites(passed, _run_variant) if lost else ()
     for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
@@ -151,7 +151,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
 
 
 def _run_variant(test: Test) -> RunResult:
-    """An aimed test may have risky moves, which must be weighed."""
+    """Run a variant. If its search strategy makes risky moves, let the strategy assess the result."""
     strategy = STRATEGIES[strategy_name(test.plan)]
     if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
@@ -179,7 +179,7 @@ def _test_of(system: str | System | Test, options: RunArguments) -> Test:
 
 
 def _run(test: Test, runs: Path) -> RunResult:
-    """Run the test. Real servers cannot repeat a run, so theirs is recorded while it happens, if that is possible."""
+    """Run the test. A nondeterministic run cannot be rerun, so it is recorded as it happens if `runs` is writable."""
     if runtime_kind_for(test).repeatable:
         return run(test)
     where = run_path(runs, CAMPAIGN, test)
@@ -191,7 +191,7 @@ def _run(test: Test, runs: Path) -> RunResult:
 
 
 def _discarded(result: RunResult) -> RunResult:
-    """The result of a run that did not fail, whose directory is removed."""
+    """Delete the run's directory, and return the result without it."""
     if result.directory is None:
         return result
     shutil.rmtree(result.directory, ignore_errors=True)
@@ -199,33 +199,35 @@ def _discarded(result: RunResult) -> RunResult:
 
 
 def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[str]:
-    """The evidence, in the smallest case at hand, and how to go on from there."""
+    """Yield the failure message: the smallest available counterexample, and follow-up commands."""
     if _hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
         yield from _shown(_discarded(result))
         return
-    repeats = runtime_kind_for(result.test).repeatable and bool(result.found_by)
+    is_reproducible = runtime_kind_for(result.test).repeatable and bool(result.found_by)
     investigation = Investigation(TimeBudget(wall_seconds=SECONDS))
     try:
-        kept = _kept(_smaller(result, investigation) if repeats and not _hypothesis() else result, runs, investigation)
+        saved = _kept(
+            _smaller(result, investigation) if is_reproducible and not _hypothesis() else result, runs, investigation
+        )
     except RunDirectoryError as error:
         yield from (*_shown(result), "", f"The run could not be saved: {error}", *_again(result))
         return
-    if kept.interrupted:
+    if saved.interrupted:
         raise KeyboardInterrupt
-    yield from (*_shown(kept), "")
-    for other in investigation.other_failures(result, kept.directory):
+    yield from (*_shown(saved), "")
+    for other in investigation.other_failures(result, saved.directory):
         lines = second_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
         yield from (line.text for line in lines)
-    if not repeats:
-        yield from ("Report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
+    if not is_reproducible:
+        yield from ("Report:", f"  {saved.directory}{os.sep}{REPORT}", *_again(saved))
         return
-    assert kept.directory is not None
-    yield from ("Reproduce, with a report:", f"  {replay_command(kept.directory)}")
+    assert saved.directory is not None
+    yield from ("Reproduce, with a report:", f"  {replay_command(saved.directory)}")
     if not (is_kept_test or result.test.requests):
-        shrinking = replay_command(kept.directory, "shrink")
-        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
-    if kept.test != result.test:
-        shrunk = f"Shrunk from {len(result.history)} to {pluralize(len(kept.history), 'operation')}."
+        shrinking = replay_command(saved.directory, "shrink")
+        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{subject(saved)}.py")
+    if saved.test != result.test:
+        shrunk = f"Shrunk from {len(result.history)} to {pluralize(len(saved.history), 'operation')}."
         if result.test.plan is None:
             yield from (f"{shrunk} The original run:", f"  {result.record.command}")
         else:  # A whole plan is too long for a line.
@@ -237,13 +239,13 @@ def _again(result: RunResult) -> tuple[str, str]:
 
 
 def _hypothesis() -> bool:
-    """Whether Hypothesis calls. It shrinks cases itself, for which it has hundreds of them fail; the last is kept."""
+    """Return whether Hypothesis is the caller. Its shrinking causes hundreds of failures; only the last is saved."""
     hypothesis = sys.modules.get("hypothesis")
     return hypothesis is not None and bool(hypothesis.currently_in_test_context())
 
 
 def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunResult:
-    """The same run in a run directory. Raises RunDirectoryError if that cannot be written."""
+    """Save the run unless it is already saved. Raises RunDirectoryError if it cannot be written."""
     if result.directory is not None:
         return result
     test = result.test
@@ -276,7 +278,7 @@ def _shown(result: RunResult) -> Iterator[str]:
 
 
 def _smaller(result: RunResult, investigation: Investigation) -> RunResult:
-    """The smallest case that can be had in time: itself if there is none, or somebody chose its operations."""
+    """Shrink the run within the time budget. Return it unchanged if that fails or it has explicit requests."""
     if result.test.requests:
         return result
     shrunk = shrink(result, investigation)

@@ -1,4 +1,4 @@
-"""Lists the runs of a directory for the browser: those that are kept, and the tests of campaigns as they end."""
+"""Indexes a runs directory for the browser: saved runs, and campaign results as they arrive."""
 
 import threading
 from collections import Counter, defaultdict
@@ -38,7 +38,7 @@ from ..storage.file_names import CAMPAIGN, REPORT, RESULTS, SHRUNK_DIR, TEST
 from ..storage.saved_runs import SavedRun, load_saved_run
 
 MOST: Final = 50
-"""Maximum number of runs that are listed for one cause, and of causes in one section."""
+"""The limit on listed runs per failure group, and on groups per section."""
 
 
 class Kind(NamedTuple):
@@ -56,7 +56,7 @@ class Kind(NamedTuple):
 
 @dataclass(frozen=True)
 class Entry:
-    """A run in the list. `path` and `report` are relative to the directory, and "" if the run was not kept."""
+    """A listed run. `path` and `report` are relative to the directory, or "" if the run was not saved."""
 
     kind: Kind
     name: str
@@ -75,7 +75,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class Group:
-    """The runs of one kind: their number, and some of them. Of failures, the shortest with a report is the first."""
+    """The count and a sample of the runs of one kind. For failures, the shortest run with a report comes first."""
 
     kind: Kind
     count: int
@@ -154,7 +154,7 @@ class History:
 
 @dataclass
 class Campaign:
-    """The tests of a campaign, as far as its results have been read: up to the byte `offset`."""
+    """A campaign's results, read incrementally up to byte `offset`."""
 
     name: str
     created: float
@@ -167,7 +167,7 @@ class Campaign:
     known: set[Kind] = field(default_factory=set)
 
     def section(self, kept: Sequence[Entry]) -> Section:
-        """The tests so far, with the runs that were kept of them."""
+        """Combine the results so far with the saved runs `kept`."""
         # Earlier versions stored no options with the results, so a run takes the kind that its test has there.
         kinds = {kind._replace(options=""): kind for kind in self.counts}
         kept = [
@@ -218,7 +218,9 @@ class RunIndex:
         self._kept: dict[Path, tuple[int, SavedRun | None]] = {}
 
     def find(self, name: str | Path) -> Path | None:
-        """The file or folder of that name; None if it is missing, hidden, or outside, also through a link."""
+        """Resolve a file or folder name. Return None if it is missing, hidden, or outside the root after following
+        links.
+        """
         with suppress(OSError, ValueError, RuntimeError):
             path = (self._root / name).resolve(strict=True)
             hidden = any(part.startswith(".") for part in path.relative_to(self._root).parts)
@@ -226,7 +228,7 @@ class RunIndex:
         return None
 
     def listing(self, system: str, cause: str) -> dict[str, object]:
-        """The values of the page that lists the runs with this system and cause; "" matches all."""
+        """Return the template variables for the run list, filtered by system and failure group. "" matches all."""
 
         def is_chosen(kind: Kind) -> bool:
             return system in ("", kind.system) and cause in ("", kind.cause)
@@ -235,41 +237,43 @@ class RunIndex:
             return any(is_chosen(Kind(each.system, "", example.name, "")) for example in each.examples)
 
         with self._lock:
-            kept: defaultdict[Path, list[Entry]] = defaultdict(list)
+            saved: defaultdict[Path, list[Entry]] = defaultdict(list)
             for folder, entry in self._read_runs():
-                kept[folder.parent].append(entry)
+                saved[folder.parent].append(entry)
             campaigns = dict(self._read_campaigns())
-            memories = _newest_memories(campaigns)
+            databases = _newest_memories(campaigns)
             outcomes = {
-                folder.with_name(night.directory): night.outcome
-                for folder, each in memories.items()
-                for night in each.nights
+                folder.with_name(summary.directory): summary.outcome
+                for folder, each in databases.items()
+                for summary in each.nights
             }
-            whole = [
-                replace(each.section(kept.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
+            all_sections = [
+                replace(each.section(saved.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
                 for folder, each in campaigns.items()
             ]
             names = {run.system: run.name for _, run in self._kept.values() if run is not None}
-        # A test of pytest finds a system under another module than a campaign does. It is one system all the same.
-        systems = {each.name_of(group.kind.system): group.kind.system for each in whole for group in each.groups}
+        # pytest and a campaign may import the same system under different module names.
+        systems = {each.name_of(group.kind.system): group.kind.system for each in all_sections for group in each.groups}
         for module, name in sorted(names.items()):
             systems.setdefault(name, module)
-        alone = [
+        standalone = [
             replace(entry, kind=entry.kind._replace(system=systems[names[entry.kind.system]]))
-            for entries in kept.values()
+            for entries in saved.values()
             for entry in entries
         ]
-        if alone:
-            groups = _groups(Counter(entry.kind for entry in alone), alone)
+        if standalone:
+            groups = _groups(Counter(entry.kind for entry in standalone), standalone)
             labels = Labels(names={module: name for name, module in systems.items()})
-            whole.append(Section("", "", max(entry.ended for entry in alone), groups, labels))
-        listed = (run for section in whole for run in section.runs if system in ("", run.kind.system))
+            all_sections.append(Section("", "", max(entry.ended for entry in standalone), groups, labels))
+        listed = (run for section in all_sections for run in section.runs if system in ("", run.kind.system))
         causes = {cause: cause} | {run.kind.cause: run.name for run in listed}
-        sections = [self._filtered(each, [group for group in each.groups if is_chosen(group.kind)]) for each in whole]
+        sections = [
+            self._filtered(each, [group for group in each.groups if is_chosen(group.kind)]) for each in all_sections
+        ]
         sections = [each for each in sections if each.groups or not (system or cause)]
         histories = [
             self._history(folder, memory, chosen)
-            for folder, memory in memories.items()
+            for folder, memory in databases.items()
             if (chosen := [*filter(has_chosen, memory.causes)]) or not (system or cause)
         ]
         others = sorted(
@@ -278,11 +282,13 @@ class RunIndex:
         return {
             "directory": self._name,
             "histories": histories,
-            "headline": headline(sum((memory.counts for memory in memories.values()), Counter())),
+            "headline": headline(sum((memory.counts for memory in databases.values()), Counter())),
             "sections": others,
             "nights": sorted((each for each in sections if each.outcome), key=lambda each: -each.ended),
             "systems": {
-                kind.system: each.name_of(kind.system) for each in whole for kind in (g.kind for g in each.groups)
+                kind.system: each.name_of(kind.system)
+                for each in all_sections
+                for kind in (g.kind for g in each.groups)
             },
             "causes": {key: name for key, name in sorted(causes.items()) if key},
             "system": system,
@@ -329,7 +335,7 @@ class RunIndex:
         return f"/files/{quote(self._relative(path))}" if path else ""
 
     def _read_memory(self, folder: Path) -> FailureDatabase | None:
-        """None if the campaign has not ended, or its file cannot be read."""
+        """Return the failure database, or None if the campaign is unfinished or the file is unreadable."""
         if (path := self.find(folder / CAUSES)) is None:
             return None
         changed = path.stat().st_mtime_ns
@@ -376,7 +382,7 @@ class RunIndex:
 
 
 def _newest_memories(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
-    """For each name, the folder of the last campaign that has ended, and its memory. Those with failures come first."""
+    """Return the failure database of the latest finished campaign of each name, by folder, failing ones first."""
     newest = {}
     for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
         if memory := campaigns[folder].memory:

@@ -13,11 +13,11 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
 SETTLE = 3 * SECOND
-"""How long processes have to tell each other everything once the faults are over."""
+"""The time allowed for convergence after fault injection ends."""
 
 
 def broadcasts(test: Test, random: random.Random) -> Calls:
-    """As many reads as broadcasts, so that much causes much; in the end a read of every process."""
+    """Mix reads and broadcasts equally, to create many causal dependencies. Finally read every process."""
     values = count(1)
 
     def add() -> Request:
@@ -35,7 +35,7 @@ def broadcasts(test: Test, random: random.Random) -> Calls:
 
 
 def times(test: Test, random: random.Random) -> Calls:
-    """What time is it?"""
+    """Read the time repeatedly."""
 
     def time() -> Request:
         return Request("time")

@@ -17,16 +17,16 @@ from splitbrain.support.units import SECOND
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 
 START, ASK = 0.1, 0.1
-"""How often a client reads a log from its beginning, and from where it was committed."""
+"""Among read requests, the fractions that rewind to the start and that fetch the committed offsets."""
 PATIENCE: Final = 10 * SECOND
-"""How long clients read in the end at most, as they do while there are messages that nobody was shown."""
+"""The time limit of the final reads, which continue while acknowledged messages remain unseen."""
 PAUSE: Final = SECOND
 
 
 class Consumers:
-    """As many messages as polls, whoever is free.
+    """Generates sends and reads in equal parts on random free clients, and commits after polls.
 
-    `missing` are the logs with messages that were acknowledged and not yet shown to anybody.
+    `missing` lists the logs with acknowledged messages that no client has received yet.
     """
 
     def __init__(self, keys: Sequence[str], random: Random) -> None:
@@ -34,7 +34,7 @@ class Consumers:
         self._random = random
         self._numbers = count(1)
         self._next: dict[tuple[int, Value], int] = defaultdict(int)
-        """From which offset on a client reads a log."""
+        """The next offset for each (client, log)."""
         self._uncommitted: dict[int, tuple[tuple[Value, int], ...]] = {}
         self._sent: dict[Value, Value] = {}
         self._shown: set[Value] = set()
@@ -77,24 +77,23 @@ class Consumers:
         if op.f == "send":
             self._sent[op.input] = op.key
         elif op.f == "committed":
-            # Whatever was answered (-1 is common), nobody asks for more than is known to be there.
+            # Clamp the response (-1 is common) to offsets that are known to exist.
             for log, offset in answers(done):
                 self._next[thread, log] = min(max(offset, 0), self._next[thread, log])
         elif op.f == "poll":
-            last = {log: max(offset for offset, _ in found) for log, found in answers(done) if found}
-            self._shown |= {message for _, found in answers(done) for _, message in found}
+            last = {log: max(offset for offset, _ in records) for log, records in answers(done) if records}
+            self._shown |= {message for _, records in answers(done) for _, message in records}
             self._next.update({(thread, log): offset + 1 for log, offset in last.items()})
             self._uncommitted[thread] = tuple(last.items())
 
 
 def answers(done: Completion) -> Sequence[tuple[Value, Any]]:
-    """Each log that a client has asked for, with what it was answered."""
+    """Return the (log, result) pairs of a response."""
     return cast("Sequence[tuple[Value, Any]]", done.output)
 
 
 class CaughtUp:
-    """Each client reads all logs to their end. Where there are messages then that nobody was shown, they are asked for
-    again and again for a while."""
+    """Has each client read all logs to the end, then retries logs with missing messages until the time limit."""
 
     def __init__(self, consumers: Consumers) -> None:
         self._consumers = consumers
@@ -128,7 +127,7 @@ class CaughtUp:
         self._consumers.update(update)
         done, thread = update.completion, update.thread
         if done is not None and done.outcome == "ok":
-            self._left[thread] = [log for log, found in answers(done) if found]
+            self._left[thread] = [log for log, records in answers(done) if records]
         elif done is not None:
             self._left[thread] = self._left[thread][1:]
 

@@ -1,4 +1,4 @@
-"""Registers and transactions on stores that are not linearizable, but converge, or keep to weaker promises."""
+"""Register and transaction workloads for eventually or weakly consistent stores."""
 
 import random
 from functools import partial
@@ -15,11 +15,11 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 
 SETTLE = 4 * SECOND
-"""How long servers have to tell each other everything once the faults are over."""
+"""The time allowed for convergence after fault injection ends."""
 
 
 def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
-    """As many writes, each of a value of its own, as reads; in the end a read of every key at every server."""
+    """Mix reads and unique writes equally. Finally read every key at every server."""
     values = count(1)
 
     def register() -> Mix:
@@ -33,7 +33,7 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
     servers = [f"s{number}" for number in range(1, test.servers + 1)]
     return Calls(
         faults=PerKey(random, {key: register() for key in key_names(test)}),
-        # What is written after the faults must not hide what went wrong before.
+        # Probes use a separate key, so that they cannot hide earlier violations.
         probes=(lambda: Request("write", "probe", next(values)), lambda: Request("read", "probe")),
         final=tuple(Request("read", key, server) for key in key_names(test) for server in servers),
         settle=SETTLE,
@@ -41,11 +41,11 @@ def calls(test: Test, random: random.Random, *, deletes: bool = False) -> Calls:
 
 
 ABORTED = 0.15
-"""The part of the transactions that abort."""
+"""The fraction of transactions that abort."""
 
 
 def transactions(test: Test, random: random.Random) -> Calls:
-    """Two to five reads and writes, of values of their own; in the end a read of all keys at every server."""
+    """Generate transactions of two to five reads and unique writes. Finally read all keys at every server."""
     values = count(1)
     keys = key_names(test)
 

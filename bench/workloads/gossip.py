@@ -17,7 +17,7 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 
 SETTLE = 3 * SECOND
-"""How long servers have to tell each other everything once the faults are over."""
+"""The time allowed for convergence after fault injection ends."""
 
 
 def servers(test: Test) -> tuple[str, ...]:
@@ -28,7 +28,7 @@ def servers(test: Test) -> tuple[str, ...]:
 
 
 def broadcasts(test: Test, random: random.Random) -> Calls:
-    """Nine values to one read; in the end a read of every server. Maelstrom's first value is 0."""
+    """Broadcast unique values, which start at 0 for Maelstrom programs. See `spread`."""
     values = count(0 if speaks(test.system) else 1)
 
     def add() -> Request:
@@ -38,7 +38,7 @@ def broadcasts(test: Test, random: random.Random) -> Calls:
 
 
 def additions(test: Test, random: random.Random) -> Calls:
-    """Three additions of up to five, some of them negative, to one read; in the end a read of every server."""
+    """Add amounts from -3 to 5 to a counter. See `spread`."""
 
     def add() -> Request:
         return Request("add", input=random.choice((1, 2, 3, 4, 5, -1, -2, -3)))
@@ -47,10 +47,10 @@ def additions(test: Test, random: random.Random) -> Calls:
 
 
 def spread(test: Test, random: random.Random, add: Callable[[], Request], parts: tuple[int, int]) -> Calls:
-    """What is added at one server and read at all, so many additions to so many reads.
+    """Mix additions and reads in the ratio `parts`, then read every server.
 
-    Programs that speak Maelstrom's protocol are asked as by Maelstrom: as many reads as additions, by any client, and
-    after the faults for nothing but what they have, since another addition might bring along what was lost.
+    Maelstrom programs are driven as Maelstrom does: a 1:1 mix on random clients, and only reads after the faults,
+    because another addition could carry lost values along.
     """
 
     def read() -> Request:
@@ -69,24 +69,25 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
 
 
 def _for_database(test: Test, calls: Calls) -> Calls | None:
-    """Clients are given the servers in turn, so the first ones make the last reads.
+    """Adapt the final reads to a database or application, or return None to leave them unchanged.
 
-    An application does its work in the background, so its last reads wait for all of its `liveness`.
+    Clients are assigned to servers round-robin, so the first clients do the final reads. An application works in the
+    background, so its final reads wait for the whole `liveness` period.
     """
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     if system.database is None:
         return None
     groups, declared = system.deploy(test.servers, None).groups, system.database.groups
-    asked = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
+    targets = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
     if not system.fault_model.application:
-        own = tuple(Request("read", input=name, thread=place) for place, name in enumerate(asked[: test.clients]))
+        own = tuple(Request("read", input=name, thread=index) for index, name in enumerate(targets[: test.clients]))
         return replace(calls, final=own) if test.rules.reads_each_server else None
-    final = tuple(Request("read", input=name) for name in asked)
+    final = tuple(Request("read", input=name) for name in targets)
     return replace(calls, final=final, settle=max(SETTLE, system.fault_model.liveness or 0))
 
 
 def ids(test: Test, random: random.Random) -> Calls:
-    """Ids and nothing else."""
+    """Request ids repeatedly."""
 
     def generate() -> Request:
         return Request("generate")
@@ -95,7 +96,7 @@ def ids(test: Test, random: random.Random) -> Calls:
 
 
 def logs(test: Test, random: random.Random) -> Calls:
-    """Five sends to three polls from any offset, and commits of what may be there."""
+    """Mix sends, polls, commits and committed-offset reads 5:3:1:1, with random offsets below 10."""
     values, keys = count(1), cycle(key_names(test))
 
     def offset() -> int:

@@ -13,18 +13,20 @@ from ..definition.workload import Calls, Workload
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
-    """An increment answers the new count."""
+    """Increment the counter, and output the new count."""
     assert isinstance(state, int)
     return ((state + 1, state + 1),)
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """Two increments that answered the same count: one of them is lost."""
-    twins = [
+    """Report a lost update if two increments returned the same count."""
+    duplicates = [
         each for each in operations if each is not culprit and each.outcome == "ok" and each.output == culprit.output
     ]
     return (
-        ("lost update", tuple(twins[:1])) if culprit.outcome == "ok" and twins else unnamed(culprit, kept, operations)
+        ("lost update", tuple(duplicates[:1]))
+        if culprit.outcome == "ok" and duplicates
+        else unnamed(culprit, kept, operations)
     )
 
 
@@ -32,7 +34,7 @@ COUNT = Model(name="count", functions=frozenset({"increment"}), initial=0, step=
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Increments, of one count."""
+    """Increment a single counter repeatedly."""
 
     def increment() -> Request:
         return Request("increment", "count")

@@ -67,10 +67,10 @@ def long_forks(keys: int, random: Random) -> Iterator[Steps]:
 
 
 def range_steps(random: Random) -> Iterator[Steps]:
-    """Transactions that fill one range after the other, empty it again, and scan it in between.
+    """Yield transactions that insert into, scan and delete from successive key ranges.
 
-    Each key is inserted only once. To a database a row that is inserted again is a new row, which conflicts with no
-    earlier one. Only an insert depends on a scan, so that each write skew is one through a range.
+    Each key is inserted only once, because a database treats a reinserted row as a new row that conflicts with no
+    earlier one. Only inserts depend on scans, so every write skew involves a range.
     """
     for low in count(0, RANGE):
         scan = "scan", (low, low + RANGE), None

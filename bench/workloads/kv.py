@@ -12,7 +12,7 @@ from ..definition.workload import Calls, Workload, key_names
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Five gets to four appends to one put: strings grow long enough to show what was lost."""
+    """Mix gets, appends and puts 5:4:1, so that strings grow long enough to reveal lost appends."""
     numbers, keys = count(1), cycle(key_names(test))
 
     def piece() -> str:

@@ -18,13 +18,13 @@ from .register import WORKLOAD as REGISTER
 from .register import CompareAndSet
 
 ABSENT = 0
-"""What compare-and-sets expect of a register that was not seen with a value. It is written once at most."""
+"""The expected value of a compare-and-set before any value was observed. It is written at most once."""
 
 
 def registers(test: Test, random: random.Random) -> Calls:
-    """Five reads to three writes to two compare-and-sets, none of which expects that there is nothing.
+    """Mix reads, writes and compare-and-sets 5:3:2. No compare-and-set expects a missing key.
 
-    The first value is 0, which careless programs take for nothing.
+    The first value is 0, which careless programs confuse with a missing value.
     """
     values, keys = count(), cycle(key_names(test))
 
@@ -58,7 +58,7 @@ def changes(test: Test, random: random.Random) -> Calls:
 
 
 def echoes(test: Test, random: random.Random) -> Calls:
-    """Texts, each another one."""
+    """Send unique strings to be echoed."""
     numbers = count(1)
 
     def echo() -> Request:
@@ -68,7 +68,7 @@ def echoes(test: Test, random: random.Random) -> Calls:
 
 
 def consumers(test: Test, random: random.Random) -> Calls:
-    """Messages, and consumers who read them; in the end all of them read all logs."""
+    """Send and consume messages. Finally every client reads all logs."""
     read = Consumers(key_names(test), random)
     return Calls(faults=read, probes=(), final=CaughtUp(read), settle=settle(test.options))
 

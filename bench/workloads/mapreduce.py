@@ -21,17 +21,17 @@ SENTENCES = (
     "a follower that hears nothing for a while asks to be leader itself",
 )
 VOCABULARY = tuple(word for sentence in SENTENCES for word in sentence.split())
-"""Words to make texts of, some of them often."""
+"""The words of generated texts. Duplicates make some words more frequent."""
 
 DOCUMENTS, LENGTH = 5, 30
-"""How many texts a job has, and how many words a text at most."""
+"""The maximum number of texts per job, and of words per text."""
 
 TEXTS = Shape("a list of [name, text]", tuple[tuple[str, str], ...])
 RESULT = Shape("a list of [word, result]", tuple[tuple[str, str | int], ...])
 
 
 class Sequential:
-    """Every result is what one machine would have found, one text after the other."""
+    """Checks each result against a sequential run of the job."""
 
     name = "sequential-run"
 
@@ -39,26 +39,26 @@ class Sequential:
         return dict.fromkeys(("count", "index"), Signature(TEXTS, RESULT))
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        answered = [operation for operation in history.operations if operation.outcome == "ok"]
-        for operation in answered:
+        succeeded = [operation for operation in history.operations if operation.outcome == "ok"]
+        for operation in succeeded:
             wrong = difference(operation)
             if wrong:
                 reason = f"the result of operation {operation.index} ({operation.f}) is wrong: {wrong}"
                 return Verdict(self.name, Validity.INVALID, reason, details=about("wrong result", operation))
-        return Verdict(self.name, Validity.VALID, f"all {len(answered)} results match a sequential run")
+        return Verdict(self.name, Validity.VALID, f"all {len(succeeded)} results match a sequential run")
 
 
 def difference(operation: Operation) -> str:
-    """The first word of which the result says something else than a sequential run, "" if there is none."""
-    expected, found = expected_of(operation), found_of(operation)
-    for word in sorted(expected.keys() | found.keys()):
-        if expected.get(word) != found.get(word):
-            return f"{word!r} has {found.get(word, 'nothing')}, expected {expected.get(word, 'nothing')}"
+    """Describe the first word whose result differs from a sequential run, or return ""."""
+    expected, actual = expected_of(operation), found_of(operation)
+    for word in sorted(expected.keys() | actual.keys()):
+        if expected.get(word) != actual.get(word):
+            return f"{word!r} has {actual.get(word, 'nothing')}, expected {expected.get(word, 'nothing')}"
     return ""
 
 
 def expected_of(operation: Operation) -> dict[str, str]:
-    """What a sequential run finds for each word."""
+    """Compute the expected result for each word."""
     texts = [(str(name), str(text).split()) for name, text in _pairs(operation.input)]
     if operation.f == "count":
         return {word: str(times) for word, times in Counter(word for _, words in texts for word in words).items()}
@@ -67,11 +67,11 @@ def expected_of(operation: Operation) -> dict[str, str]:
 
 
 def found_of(operation: Operation) -> dict[str, str]:
-    """What the result says of each word; all that it says, if it says more than one thing."""
-    found: dict[str, str] = {}
+    """Return the reported result for each word. Duplicate entries are joined with "and", so that they mismatch."""
+    results: dict[str, str] = {}
     for word, value in _pairs(operation.output):
-        found[str(word)] = f"{found[str(word)]} and {value}" if word in found else str(value)
-    return found
+        results[str(word)] = f"{results[str(word)]} and {value}" if word in results else str(value)
+    return results
 
 
 def _pairs(value: Value) -> list[tuple[Value, Value]]:

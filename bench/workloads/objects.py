@@ -34,14 +34,14 @@ class ConditionalWrites:
     def update(self, update: Update) -> None:
         if update.completion is None or update.completion.outcome != "ok":
             return
-        answer = update.completion.output
-        tag = content_and_tag(answer)[1] if update.op.f == "get" else answer
+        output = update.completion.output
+        tag = content_and_tag(output)[1] if update.op.f == "get" else output
         if isinstance(tag, str) and tag != self._tags[1]:
             self._tags = self._tags[1], tag
 
 
 def request(f: str, key: Value, tag: Value, contents: Iterator[int]) -> Request:
-    """The request with the tag and with a new content, if it takes these."""
+    """Build a request, with the tag and a unique content if the operation takes them."""
     if f in ("get", "delete", "delete-if"):
         return Request(f, key, tag if f == "delete-if" else None)
     return Request(f, key, (tag, next(contents)) if f == "put-if" else next(contents))

@@ -1,4 +1,4 @@
-"""Ping: every request carries a number, and the answer must be the same number."""
+"""Ping: each response must echo the number in its request."""
 
 import random
 from itertools import count
@@ -17,7 +17,7 @@ from ..definition.workload import Calls, Workload
 
 
 class Echo:
-    """Every ok answer equals its request."""
+    """Checks that each successful response equals its request."""
 
     name = "echo"
     as_model = Model("echo", {"ping"}, None, lambda state, operation: ((operation.input, state),))
@@ -27,16 +27,16 @@ class Echo:
         return {"ping": Signature(SOMETHING)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        answered = [operation for operation in history.operations if operation.outcome == "ok"]
-        for operation in answered:
+        succeeded = [operation for operation in history.operations if operation.outcome == "ok"]
+        for operation in succeeded:
             if not same(operation.output, operation.input):
                 reason = f"operation {operation.index} sent {operation.input} but received {operation.output}"
                 return Verdict(self.name, Validity.INVALID, reason, details=about("wrong answer", operation))
-        return Verdict(self.name, Validity.VALID, f"all {len(answered)} responses match their requests")
+        return Verdict(self.name, Validity.VALID, f"all {len(succeeded)} responses match their requests")
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """The numbers from 1."""
+    """Ping with consecutive numbers from 1."""
     numbers = count(1)
 
     def ping() -> Request:

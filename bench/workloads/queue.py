@@ -11,11 +11,11 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
 SETTLE = 10 * SECOND
-"""Until elements are back that were handed out to clients of whom nothing was heard again."""
+"""The time allowed for redelivery of elements that unresponsive clients took."""
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """As many dequeues as enqueues. An element may come out twice, if who took it first could not say so."""
+    """Mix enqueues and dequeues equally. An element may be delivered twice if its first delivery is unacknowledged."""
     elements = count(1)
 
     def enqueue() -> Request:

@@ -15,9 +15,9 @@ from ..definition.workload import Calls, Workload, key_names
 
 
 class CompareAndSet:
-    """Compares with the value that was seen last, so that many succeed unless others are faster.
+    """Generates compare-and-sets that expect the last observed value, so that they succeed unless they lose a race.
 
-    `absent` is what it compares with while no value was seen.
+    `absent` is the expected value until one is observed.
     """
 
     def __init__(self, values: Iterator[int], absent: Value = None) -> None:
@@ -41,7 +41,7 @@ class CompareAndSet:
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Five reads to three writes to two compare-and-sets."""
+    """Mix reads, writes and compare-and-sets 5:3:2."""
     values, keys = count(1), cycle(key_names(test))
 
     def one() -> Generator:
@@ -64,14 +64,14 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 
 def readers(test: Test, random: random.Random) -> Calls:
-    """The first half of the clients carry on as above, the others only read, and so never wait for a write."""
+    """Run `calls` on the first half of the clients. The others only read, so they never block on a write."""
     mixed = calls(test, random)
     reads = PerKey(random, {key: Repeat(lambda: Request("read")) for key in key_names(test)})
     return replace(mixed, faults=Reserve(((test.clients + 1) // 2, mixed.faults), rest=reads))
 
 
 def reads_and_writes(test: Test, random: random.Random) -> Calls:
-    """As many reads as writes: what every store has that keeps values under keys."""
+    """Mix reads and writes equally. Every key-value store supports these."""
     values, keys = count(1), cycle(key_names(test))
 
     def one() -> Generator:

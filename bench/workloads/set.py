@@ -1,4 +1,4 @@
-"""Clients add unique elements to one set per key. At the end they read each set at every server."""
+"""Clients add unique elements to a single set. At the end, every client reads it."""
 
 import random
 from itertools import count
@@ -14,7 +14,7 @@ SETTLE = 2 * SECOND
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """A thousand additions to each read. In the end every client reads all, at its own server."""
+    """Mix additions and reads 1000:1. Finally each client reads the set from its server."""
     elements = count(1)
     return Calls(
         faults=Mix(

@@ -1,7 +1,7 @@
 """A sequential model of the shard master's `join`, `leave`, `move` and `query`.
 
 It follows the specification, and shares no code with the bundled master. After a `join` or `leave` it allows every
-balanced assignment that moves the fewest shards, so a solution of the lab may break ties in its own way.
+balanced assignment that moves the fewest shards, so a lab solution may break ties differently.
 """
 
 from collections.abc import Hashable

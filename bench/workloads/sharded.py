@@ -27,7 +27,7 @@ from .shard_master_check import check_master
 from .shard_master_model import GROUPS, NEWEST, NOBODY, SHARDS, AsData
 
 CONFIGURATION = "configuration"
-"""The key of the orders to the shard master."""
+"""The key of shard master operations."""
 ORDERS = {
     **dict.fromkeys(("join", "leave", "move"), Signature(output=Shape("true or false", bool))),
     "query": Signature(output=Shape("[number, owners, groups] or nil", AsData, None)),
@@ -35,7 +35,7 @@ ORDERS = {
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Strings as in the workload `kv`; about every seventh operation is an order to the shard master."""
+    """Generate `kv` operations, and shard master operations (about one in seven with three keys)."""
     numbers, keys = count(1), cycle(key_names(test))
 
     def piece() -> str:
@@ -66,7 +66,7 @@ def move(random: random.Random) -> Request:
 
 
 def orders(random: random.Random) -> Generator:
-    """Orders to the shard master: most are moves."""
+    """Mix moves, joins, leaves and queries 4:2:2:1."""
 
     def group() -> str:
         return random.choice(GROUPS)
@@ -81,7 +81,7 @@ def orders(random: random.Random) -> Generator:
 
 
 def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
-    """Answers to `query` that no orders can have made: the number is too high, or a group or a server is unknown."""
+    """Find impossible `query` responses, such as too high a number, or an unknown group or server."""
     newest = len(GROUPS) + sum(each.f in ORDERS and each.f != "query" for each in history)
     wrong = []
     for each in history:

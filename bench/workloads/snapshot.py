@@ -1,4 +1,4 @@
-"""Clients request snapshots. Each must have all tokens, and the sending of every message that it has as received."""
+"""Clients request snapshots. Each must contain all tokens, and the send of every message that it shows as received."""
 
 import random
 from typing import TypeAlias
@@ -25,7 +25,7 @@ PARTS = Shape(
 
 
 class ConsistentCut:
-    """Every picture has all tokens, and of every channel what was sent is what was received and what was on its way."""
+    """Checks that each snapshot has all tokens, and that sent = received + in flight on every channel."""
 
     name = "consistent-cut"
 
@@ -43,26 +43,26 @@ class ConsistentCut:
 
 
 def mistake(operation: Operation) -> tuple[str, str]:
-    """The kind of what is wrong with a snapshot, and a sentence for it; both "" if nothing is."""
+    """Return a snapshot's anomaly name and description, or ("", "") if it is consistent."""
     parts = _rows(operation.output)
     tokens = 0
     sent: dict[tuple[Value, Value], Value] = {}
     received: dict[tuple[Value, Value], int] = {}
-    for name, held, out, come, channels in parts:
+    for name, held, outgoing, incoming, channels in parts:
         tokens += held if isinstance(held, int) else 0
-        sent |= {(name, other): count for other, count in _rows(out)}
-        for other, count in _rows(come):
+        sent |= {(name, other): count for other, count in _rows(outgoing)}
+        for other, count in _rows(incoming):
             received[other, name] = count if isinstance(count, int) else 0
         for other, amounts in _rows(channels):
-            on_the_way = amounts if isinstance(amounts, tuple) else ()
-            tokens += sum(amount for amount in on_the_way if isinstance(amount, int))
-            received[other, name] = received.get((other, name), 0) + len(on_the_way)
+            in_flight = amounts if isinstance(amounts, tuple) else ()
+            tokens += sum(amount for amount in in_flight if isinstance(amount, int))
+            received[other, name] = received.get((other, name), 0) + len(in_flight)
     for (source, target), count in received.items():
         if sent.get((source, target)) != count:
-            there = sent.get((source, target), 0)
+            sent_count = sent.get((source, target), 0)
             known = f"{count} messages from {source} to {target} received or in flight"
-            lost = isinstance(there, int) and count < there
-            return "message lost" if lost else "message never sent", f"has {known}, but {there} sent"
+            lost = isinstance(sent_count, int) and count < sent_count
+            return "message lost" if lost else "message never sent", f"has {known}, but {sent_count} sent"
     expected = FIRST_TOKENS * len(parts)
     if tokens == expected:
         return "", ""
@@ -74,7 +74,7 @@ def _rows(value: Value) -> list[tuple[Value, ...]]:
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Snapshots and nothing else."""
+    """Request snapshots repeatedly."""
 
     def snapshot() -> Request:
         return Request("snapshot")

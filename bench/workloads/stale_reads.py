@@ -1,6 +1,6 @@
-"""Writes and reads for stores whose replicas may lag. In the end, each server must have each acknowledged write.
+"""Writes and reads for stores whose replicas may lag. At the end, every server must have every acknowledged write.
 
-Each write has a key of its own. Otherwise the next write would repair a replica that has missed one.
+Each write uses a new key. Otherwise a later write would repair a replica that missed an earlier one.
 """
 
 import random
@@ -19,13 +19,13 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
 RECENT: Final = 10
-"""Reads during the faults choose among so many of the latest keys."""
+"""During fault injection, reads choose among this many recent keys."""
 TRIES: Final = 5
-"""A client gives up its final reads after so many failures in a row, which are a second apart."""
+"""A client abandons its final reads after this many consecutive failures, one second apart."""
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """Clients are given the servers in turn, so the first ones make the final reads."""
+    """Build the requests. Clients are assigned to servers round-robin, so the first ones do the final reads."""
     system = catalogue.system(test.system, test.world, test.workload, test.options)
     declared = system.database.groups if system.database else {}
     servers = sum(not declared or declared[each].clients for each in system.deploy(test.servers, None).groups.values())
@@ -50,7 +50,7 @@ class _NewKeys:
         self._count = 0
 
     def probe(self) -> Request:
-        """A write whose outcome this generator is not told."""
+        """Return a probe write. Its key is recorded now, because `update` is not called for probes."""
         request = self._write()
         self.keys.append(request.key)
         return request

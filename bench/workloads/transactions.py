@@ -13,13 +13,11 @@ from ..definition.workload import Calls, Workload, key_names
 from .sharded import OfModel, orders
 
 STRICTLY_SERIALIZABLE: Checker = OfModel(transactions(), linearizable(transactions()))
-"""What judges the transactions. Nothing else depends on which checker that is."""
+"""The checker for the transactions. Nothing else depends on this choice."""
 
 
 def calls(test: Test, random: random.Random) -> Calls:
-    """As many reads as writes, of one key or several. Every value is written once; about every tenth call is an order
-    to the shard master.
-    """
+    """Mix multi-gets, multi-puts of unique values, swaps and shard master operations 8:5:5:2."""
     numbers, names = count(1), key_names(test)
 
     def some(fewest: int) -> tuple[str, ...]:

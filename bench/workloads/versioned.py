@@ -13,7 +13,7 @@ from ..definition.workload import Calls, Workload, key_names
 
 
 class PutNext:
-    """Puts on the newest version that any client has seen, so that many take effect unless others are faster."""
+    """Generates puts conditional on the newest observed version, so that they succeed unless they lose a race."""
 
     def __init__(self, values: Iterator[int]) -> None:
         self._values = values

@@ -16,7 +16,7 @@ from ..definition.workload import Calls, Workload, key_names
 RECENT: Final = 30
 """Compactions aim at one of this many latest revisions. Watchers go back twice as far, so they meet compactions."""
 CATCH_UP: Final = 60 * SECOND
-"""How long a stream may be silent in the end while changes are missing: as long as any database may take to recover."""
+"""The time allowed for streams to catch up at the end: as long as any database may take to recover."""
 POLL: Final = 10 * MILLISECOND
 
 
@@ -35,8 +35,8 @@ class Writers:
 
     def next(self, context: Context) -> Step:
         draw = self._random.random()
-        if draw < 0.04 and (kept := [each for each in self.revisions[-RECENT:] if each > self._compacted]):
-            self._compacted = self._random.choice(kept)
+        if draw < 0.04 and (retained := [each for each in self.revisions[-RECENT:] if each > self._compacted]):
+            self._compacted = self._random.choice(retained)
             return Request("compact", input=self._compacted)
         return Request("delete", self._random.choice(self._keys)) if draw < 0.4 else self.put()
 
@@ -46,7 +46,7 @@ class Writers:
 
 
 class Watchers:
-    """Each mostly follows its stream. Sometimes it opens a new one, where it was or at an earlier revision."""
+    """Follows each client's stream, and sometimes reopens it at the same or an earlier revision."""
 
     def __init__(self, writers: Writers, random: random.Random) -> None:
         self.positions: defaultdict[int, int] = defaultdict(lambda: 1)
