@@ -19,7 +19,7 @@ from setuptools.errors import BaseError, CCompilerError
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 MOST_COMPILERS = 4
-"""Each takes about half a gigabyte of memory."""
+"""Each compiler process needs about half a gigabyte of memory."""
 REBUILD = (
     "to rebuild, repeat the installation with `--force-reinstall --no-cache-dir` (pip) or `--reinstall --no-cache` (uv)"
 )
@@ -49,7 +49,7 @@ def package(folder: Path) -> str:
 
 @cache
 def headers(source: Path) -> set[Path]:
-    """The files that a source of C++ includes, and those that they include."""
+    """Return the files that a C++ source includes, directly or indirectly."""
     names = re.findall(r'^#include "(.+)"', source.read_text("utf-8"), re.MULTILINE)
     found = {(source.parent / name).resolve() for name in names}
     return found.union(*map(headers, found))
@@ -83,7 +83,7 @@ class NativeBuild(build_ext):
             self.build_lib = str(ROOT / "build" / "editable")
 
     def build_extension(self, module: Extension) -> None:
-        """A module that fails leaves the reason in its place, as NAME.failure, because pip hides the build's output."""
+        """Build a module. On failure, write the reason to NAME.failure, because pip hides the build output."""
         folder = Path(module.sources[0] if self.editable_mode else self.get_ext_fullpath(module.name)).parent
         reason = folder / f"{module.name.rpartition('.')[2]}.failure"
         reason.unlink(missing_ok=True)
@@ -96,7 +96,7 @@ class NativeBuild(build_ext):
             raise
 
     def diagnosis(self, module: Extension) -> str | None:
-        """The compiler's first error. The compiler is asked again, because setuptools does not keep what it prints."""
+        """Return the compiler's first error. This reruns the compiler, because setuptools discards its output."""
         compiler = shlex.split(os.environ.get("CXX") or sysconfig.get_config_var("CXX") or "c++")
         options = [*shlex.split(os.environ.get("CPPFLAGS", "")), *shlex.split(os.environ.get("CXXFLAGS", ""))]
         options += [*module.extra_compile_args, *(f"-I{folder}" for folder in self.include_dirs), "-fsyntax-only"]
@@ -131,8 +131,8 @@ packages |= {package(path): path.relative_to(ROOT).as_posix() for path in folder
 # none either.
 editable = "editable_wheel" in sys.argv and (ROOT / "src" / "splitbrain" / "checkers").is_dir()
 
-# The README's links lead to files beside it, which a package index does not have. Who publishes says where they are:
-# SPLITBRAIN_REPOSITORY=https://github.com/OWNER/NAME python -m build. Without that the links are plain words.
+# The README's relative links do not work on a package index. Set their base URL when publishing:
+# SPLITBRAIN_REPOSITORY=https://github.com/OWNER/NAME python -m build. Otherwise the links become plain text.
 repository = os.environ.get("SPLITBRAIN_REPOSITORY", "").rstrip("/")
 pages = {"Documentation": "README.md", "Changelog": "CHANGELOG.md"}
 

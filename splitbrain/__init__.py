@@ -185,8 +185,7 @@ _LATER = {
     "store",
     "verify",
 }
-"""Names that came after the first release. `from splitbrain import *` leaves them out: in a program that was written
-before, they would hide what it calls so itself."""
+"""Names added after the first release. `import *` omits them, so that they cannot shadow an older program's names."""
 
 __all__ = sorted(_HOME.keys() - _LATER)
 

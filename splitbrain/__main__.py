@@ -23,7 +23,7 @@ def main() -> None:
 
             watch_handlers()
         code = unless_lost(run(sys.argv[1:]))
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # what was found out stays the exit code
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # A late Ctrl-C must not change the exit code.
         exec("")  # `python -m` ends with SIGINT if Ctrl-C has interrupted the last `exec`, for example of a dataclass.
         sys.exit(code)
     except KeyboardInterrupt:

@@ -1,14 +1,14 @@
-"""Every error that Splitbrain raises on purpose.
+"""The exceptions that Splitbrain raises deliberately.
 
     SplitbrainError
-    ├── UsageError            an argument that names nothing, or cannot be used: say it differently
-    ├── HistoryError          a history that cannot be read or is not well formed: file, line and reason
-    ├── ContractError         a node, client or model broke the contract it is written against
-    ├── WorldError            a part of the bench or of the machine that a run needs has failed
-    └── RunDirectoryError     a run directory that cannot be written or read
+    ├── UsageError            an invalid argument, or an unknown name
+    ├── HistoryError          an unreadable or malformed history, with file, line and reason
+    ├── ContractError         a node, client or model violated its interface
+    ├── WorldError            a part of the bench or the machine failed
+    └── RunDirectoryError     a run directory cannot be written or read
 
-The message of each is one line that says what is wrong, where, and what to do. The command line prints it and exits
-with 254. A `ContractError` in mid-run is a finding instead: the run is graded `crashed`, and the command exits with 1.
+Each message is one line that says what is wrong, where, and what to do. The command line prints it and exits with 254.
+A `ContractError` during a run is a test failure instead: the verdict is `crashed`, and the exit code is 1.
 """
 
 
@@ -67,7 +67,7 @@ class WorldError(SplitbrainError):
 
 
 class OverloadError(WorldError):
-    """A simulated server worked far more than a real one could. Its run is unknown, and a search goes on."""
+    """A simulated server did far more work than a real one could. The verdict is unknown, and a search continues."""
 
 
 class RunDirectoryError(SplitbrainError):

@@ -12,7 +12,7 @@ _CRASH_PHRASES: Final = (
 
 
 def released_wording(message: str) -> str:
-    """The message about a failed server as histories and causes store it, which stays the same across releases.
+    """Convert a crash message to the stable wording that histories and failure groups store.
 
     Only the first match is replaced, because the rest of the message quotes the server's log.
     """

@@ -1,4 +1,4 @@
-"""The ways in which runs of earlier releases behaved, apart from their plans. Stored runs need them to replay."""
+"""Flags that select the run behavior of earlier releases, apart from fault schedules, so that stored runs replay."""
 
 from typing import Final
 
@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 
 class CompatFlags(Struct, frozen=True):
-    """Each field is true today, and false for the planners that came before its correction."""
+    """Behavior that differs between planner versions. The defaults are the current behavior."""
 
     repeats_final_reads: bool = True
     probes_back_off: bool = True
@@ -15,29 +15,30 @@ class CompatFlags(Struct, frozen=True):
     has_assertion_files: bool = True
     has_faults_of_services: bool = True
     reads_each_server: bool = True
-    """Whether the last reads of a set or counter that converges go to one server of a database each."""
+    """Whether the final reads of a convergent set or counter each go to a different database server."""
     has_faithful_machine: bool = True
     """Whether traced programs have IPv6, the backoff of TCP, and the journal and write-back of ext4."""
     has_outages: bool = True
     """Whether faults wait for a failover, so that a run without `--time` can get longer."""
     has_aimed_runs: bool = True
     walks_nodes: bool = True
-    """Whether a search of Python nodes or asyncio services includes walks."""
+    """Whether a search of Python nodes or asyncio services includes quorum churn."""
     varies_node_search: bool = True
     """Whether that search also has the steps of bench/search/churn/variations.py, and chooses the workload."""
     confirms_responses: bool = True
     """Whether a declared store's warm-up reads back a value, and explicit requests must confirm guessed responses."""
     has_walk_triggers: bool = True
-    """Whether some walks of external programs wait for elections and commits instead of counting packets."""
+    """Whether some quorum churn runs of external programs wait for elections and commits instead of counting packets.
+    """
     waits_for_blackout: bool = True
-    """Whether an aimed run whose first move is a blackout stops no server before it."""
+    """Whether crash-point injection that begins with a blackout stops no server before it."""
     tests_after_recovery: bool = True
     stops_at_symptoms: bool = True
     """Whether `stop_on_violation` also ends a run of simulated servers at a crash, or when liveness is lost."""
     guards_keys: bool = True
     """Whether each simulated server is read after a fault, before its keys are overwritten."""
     has_large_ids: bool = True
-    """Whether the `$ID` of an application's tests is a number that no count resembles."""
+    """Whether `$ID` in application tests is large enough not to be mistaken for a count."""
     hides_bytecode: bool = True
     """Whether simulated servers see no `__pycache__` of their project."""
     holds_first_writes: bool = False
@@ -45,7 +46,7 @@ class CompatFlags(Struct, frozen=True):
     polls_back_off: bool = True
     """Whether the roles of simulated servers are polled less often while nothing happens."""
     deposes_by_writes: bool = True
-    """Whether an aimed run finds the leader and its successor by acknowledged writes, if no role is known."""
+    """Whether crash-point injection finds the leader and its successor by acknowledged writes, if roles are unknown."""
     runs_as_docker: bool = True
     """Whether an application has its host names and read-only volumes, and its tests the rules of Antithesis."""
     time_lifts_cap: bool = True
@@ -102,4 +103,4 @@ RULES: Final = {
     6: _SIXTH,
     7: CompatFlags(),
 }
-"""The rules by the version of the planner."""
+"""The flags for each planner version."""

@@ -1,6 +1,7 @@
-"""Translates a cause into its former wording, so that the `known` causes of existing campaign files go on matching.
+"""Translates a failure description (`cause`) to earlier wordings, so that `known` entries in campaign files still
+match.
 
-If you reword the sentence of a bundled invariant, add a line to the first table here.
+If you reword the message of a bundled invariant, add a line to `SINCE_0_7`.
 """
 
 import re
@@ -168,7 +169,7 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 
 
 def former_causes(cause: str) -> Iterator[str]:
-    """The cause as earlier versions worded it, the latest first; the cause itself where its wording is unchanged."""
+    """Yield the cause in each earlier wording, newest first. Unchanged wordings are yielded too."""
     for table in (VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, REWORDED):
         for pattern, former in table.get(cause.partition(":")[0], ()):
             cause = re.sub(pattern, former, cause)

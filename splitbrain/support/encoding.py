@@ -1,4 +1,4 @@
-"""Replaces symbols that an output encoding lacks, as that of redirected output on Windows lacks arrows."""
+"""Replaces symbols that the output encoding lacks, such as arrows in redirected output on Windows."""
 
 import codecs
 import sys

@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import IO, Final
 
 _BEYOND: Final = 1 << 40
-"""The byte that is locked on Windows. Nobody can read a locked byte there, so it lies beyond the end of the file."""
+"""The offset locked on Windows. Locked bytes are unreadable there, so it is beyond the end of the file."""
 
 
 def try_lock(file: IO[bytes]) -> bool:

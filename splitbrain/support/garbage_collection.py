@@ -1,4 +1,4 @@
-"""Python's garbage collector, which works less where many objects and hardly any cycles are made."""
+"""Tunes the garbage collector for code that creates many objects and few cycles."""
 
 import gc
 import threading
@@ -7,23 +7,20 @@ from contextlib import contextmanager
 from typing import Final
 
 OBJECTS: Final = 20_000
-"""After so many new objects a simulation is searched for garbage, which Python does after 700."""
+"""The collection threshold during a simulation. Python 3.11 defaults to 700."""
 
 _off = threading.Lock()
-"""Held by whoever has turned the collector off."""
+"""Held by the caller that disabled the collector."""
 
 _rare = threading.Lock()
-"""Held by whoever has made it rare."""
+"""Held by the caller that raised the threshold."""
 
 
 @contextmanager
 def without_collector() -> Iterator[None]:
-    """Pause the garbage collector while many objects and no cycles are made.
+    """Disable the collector while creating many acyclic objects. Collections would double the time and free nothing.
 
-    With collections in between that takes twice the time, and they find nothing.
-
-    Of several threads, or of one within another, only the first turns the collector off, and turns it on again at its
-    own end: it cannot stay off, however they overlap.
+    With nested or concurrent calls, only the first disables and re-enables the collector, so it is never left disabled.
     """
     if not gc.isenabled() or not _off.acquire(blocking=False):
         yield
@@ -38,9 +35,9 @@ def without_collector() -> Iterator[None]:
 
 @contextmanager
 def loading_modules() -> Iterator[None]:
-    """Pause the collector while modules are loaded, and never again look at what they hold: it stays to the end.
+    """Disable the collector during imports, then freeze all objects, since modules live until exit.
 
-    For programs of our own. A library has no say in what its user's process does.
+    Use this only in Splitbrain's entry points: a library must not reconfigure its user's process.
     """
     with without_collector():
         yield
@@ -49,7 +46,7 @@ def loading_modules() -> Iterator[None]:
 
 @contextmanager
 def rare_collections() -> Iterator[None]:
-    """Look for garbage less often, which spares a simulation a twentieth of its time. Threads are as above."""
+    """Collect less often, which saves about 5% of a simulation's time. Of overlapping calls, only the first acts."""
     if not _rare.acquire(blocking=False):
         yield
         return

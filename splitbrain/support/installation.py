@@ -7,7 +7,7 @@ from . import shell
 
 
 def install_command(requirement: str) -> str:
-    """A plain `pip install` does not reach the private environments of `uv tool` and pipx."""
+    """Return the install command. Plain `pip install` does not reach the environments of `uv tool` and pipx."""
     if os.path.isfile(os.path.join(sys.prefix, "uv-receipt.toml")):
         return shell.join(["uv", "pip", "install", "--python", sys.executable, requirement])
     if os.path.isfile(os.path.join(sys.prefix, "pipx_metadata.json")):

@@ -1,6 +1,6 @@
-"""Counts presses of Ctrl-C, and delays them while a file is written or a process is started.
+"""Deduplicates Ctrl-C, and defers it while a file is written or a process is started.
 
-One press often arrives as two signals: one from the terminal, one from the program that started this one.
+One key press often arrives as two signals: one from the terminal and one from the parent process.
 """
 
 import signal
@@ -13,13 +13,13 @@ from types import FrameType
 from typing import Final
 
 SAME: Final = 0.5
-"""Seconds within which it is the same press."""
+"""Signals within this many seconds count as one key press."""
 _HAS_MASKS: Final = hasattr(signal, "pthread_sigmask")
 
 
 @contextmanager
 def blocked() -> Iterator[None]:
-    """Keep Ctrl-C from this thread during the block, and from processes started in it until they call `unblocked`."""
+    """Block SIGINT in this thread. Processes started meanwhile keep it blocked until they call `unblocked`."""
     before = _mask(signal.SIG_BLOCK) if _HAS_MASKS else None
     try:
         yield
@@ -30,7 +30,7 @@ def blocked() -> Iterator[None]:
 
 @contextmanager
 def unblocked() -> Iterator[None]:
-    """Let Ctrl-C interrupt the block, also one that came before."""
+    """Unblock SIGINT during the block. A pending signal is delivered on entry."""
     try:
         if _HAS_MASKS:
             _mask(signal.SIG_UNBLOCK)
@@ -52,7 +52,7 @@ def _defines_class(frame: FrameType | None) -> bool:
 
 
 class InterruptHandler:
-    """Tells one press of Ctrl-C from the next, whoever handles them."""
+    """Deduplicates and defers interrupts. All signal handlers share one instance."""
 
     def __init__(self) -> None:
         self._last = -inf
@@ -60,14 +60,14 @@ class InterruptHandler:
         self._holds = 0
 
     def press(self, number: int, frame: FrameType | None) -> None:
-        """Handle a signal. Raises KeyboardInterrupt for a new press, unless it is the first one to be held."""
+        """Handle a signal. A new interrupt raises KeyboardInterrupt, unless it is the first to be deferred."""
         if self.is_new():
             self._waits = (bool(self._holds) or _defines_class(frame)) and not self._waits
             if not self._waits:
                 raise KeyboardInterrupt
 
     def is_new(self) -> bool:
-        """Whether the signal that has just come is another press than the last one."""
+        """Record a signal, and return whether it is a new key press instead of a duplicate."""
         now = monotonic()
         if now - self._last <= SAME:
             return False
@@ -76,7 +76,7 @@ class InterruptHandler:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Let a press wait until somebody takes it. Another one does not wait: it interrupts the block, or function."""
+        """Defer the first interrupt until `hear` or `taken` is called. A second one raises immediately."""
         if threading.current_thread() is not threading.main_thread():
             yield  # nothing can interrupt it
             return
@@ -92,15 +92,15 @@ class InterruptHandler:
                 signal.signal(signal.SIGINT, before)
 
     def hear(self) -> None:
-        """Raise KeyboardInterrupt if a press has waited."""
+        """Raise KeyboardInterrupt if an interrupt was deferred."""
         if self.taken():
             raise KeyboardInterrupt
 
     def taken(self) -> bool:
-        """Whether a press has waited. It does so no longer."""
+        """Return whether an interrupt was deferred, and clear it."""
         waited, self._waits = self._waits, False
         return waited
 
 
 INTERRUPTS: Final = InterruptHandler()
-"""The presses that this process has seen."""
+"""The interrupt state of this process."""

@@ -1,4 +1,4 @@
-"""Calls of Linux that a Python lacks if it was built for an old C library, as those of conda-forge are."""
+"""Linux system calls that are missing from Python builds for an old C library, such as conda-forge's."""
 
 import ctypes
 import os

@@ -1,4 +1,4 @@
-"""Late loading: code is named as `module:attribute`, and its module is imported when it is first needed."""
+"""Lazy loading: imports code named as `module:attribute` on first use."""
 
 from importlib import import_module
 from typing import Any

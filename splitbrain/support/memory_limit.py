@@ -14,10 +14,10 @@ from typing import Final
 OUT_OF_MEMORY: Final = "not enough memory: raise the limit (see `ulimit -v`), or use fewer operations"
 
 RESERVE: Final = 12 << 20
-"""How many bytes stay free. Python fills far fewer between two looks."""
+"""The bytes kept free. Python allocates far less between two checks."""
 
 PERIOD: Final = 0.005
-"""The seconds of CPU time between two looks."""
+"""The CPU seconds between two checks."""
 
 
 @contextmanager
@@ -40,7 +40,7 @@ def memory_reserve() -> Iterator[None]:
 
 
 def has_memory_limit() -> bool:
-    """Whether the system refuses this process memory beyond some size."""
+    """Return whether this process has an address space or data size limit. Always False outside Linux."""
     if sys.platform != "linux":
         return False
     import resource
@@ -50,7 +50,7 @@ def has_memory_limit() -> bool:
 
 
 class _ReserveReached(BaseException):
-    """May be raised at any line, as KeyboardInterrupt is, so no handler of errors must take it for its own."""
+    """Raised asynchronously, like KeyboardInterrupt, so `except Exception` must not catch it."""
 
 
 def _look(*_: object) -> None:

@@ -1,4 +1,4 @@
-"""The switch for native code. Each native module has a twin in Python, which serves where the module is not built."""
+"""The switch for native code. A Python equivalent is used when a native module is disabled or not built."""
 
 import os
 from typing import Final

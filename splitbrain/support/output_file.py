@@ -1,4 +1,4 @@
-"""Writes a file whole or not at all, so that a full disk leaves the old file as it was."""
+"""Writes files atomically, so that a full disk leaves the old content intact."""
 
 import os
 from collections.abc import Iterable
@@ -6,11 +6,14 @@ from contextlib import suppress
 from typing import Final
 
 _STREAMS: Final = ("/dev/", "/proc/")
-"""Where files are found that take what is written at once, such as `/dev/stdout`."""
+"""Path prefixes of streams such as `/dev/stdout`, which are written directly."""
 
 
 def write(path: str | os.PathLike[str], pieces: Iterable[bytes]) -> None:
-    """Write the pieces to the file, in place of what was there. Raises OSError, ValueError if that cannot be."""
+    """Replace the file's content with `pieces`. Raises OSError or ValueError.
+
+    Streams, and existing files in a read-only folder, are written directly instead of atomically.
+    """
     target = os.path.realpath(path)
     folder, name = os.path.split(target)
     is_stream = os.path.abspath(path).startswith(_STREAMS) or (os.path.exists(target) and not os.path.isfile(target))

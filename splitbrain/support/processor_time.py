@@ -1,4 +1,4 @@
-"""The processor time that work has taken, also where other programs did it."""
+"""Measures CPU time, including that of child processes."""
 
 import os
 from time import process_time

@@ -15,7 +15,7 @@ namespace splitbrain {
 // Thrown where Python has set an exception.
 struct PythonError {};
 
-// A reference that is given up with its scope.
+// An owned reference, released at the end of its scope.
 class Ref {
 public:
     Ref() = default;

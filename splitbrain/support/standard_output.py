@@ -13,9 +13,9 @@ STANDARD: Final = 3
 
 
 def keep_output() -> None:
-    """Let the output of this process go nowhere once its reader has gone, or where there was none from the beginning.
+    """Discard output instead of failing when stdout or stderr is closed or unwritable.
 
-    For the `head` in `splitbrain check … | head -1`, and for `2>&-`. Where a disk is full, `lost` says so.
+    This handles `splitbrain check … | head -1` and `2>&-`. `lost` reports other errors, such as a full disk.
     """
     _fill_gaps()
     sys.stdout = _kept(sys.stdout, 1)
@@ -23,13 +23,13 @@ def keep_output() -> None:
 
 
 def lost() -> str:
-    """Why standard output could not be written, though somebody waits for it; "" if it could."""
+    """Return the error that made stdout unwritable, or "" if there was none or only a broken pipe."""
     raw = getattr(getattr(sys.stdout, "buffer", None), "raw", None)
     return raw.lost if isinstance(raw, _Kept) else ""
 
 
 def _fill_gaps() -> None:
-    """Open what was closed. Else the next file to be opened took its number, and got what is printed."""
+    """Open the null device on closed standard descriptors, so that no other file takes one and receives the output."""
     number = os.open(os.devnull, os.O_RDWR)
     while number < STANDARD:
         number = os.open(os.devnull, os.O_RDWR)
@@ -50,10 +50,10 @@ def _kept(stream: object, number: int) -> io.TextIOWrapper:
 
 
 class _Kept(io.FileIO):
-    """A file that leads nowhere after the first error."""
+    """A file that discards all output after its first write error."""
 
     lost = ""
-    """Why what was written is lost, though somebody waits for it."""
+    """The write error, unless it was a broken pipe."""
 
     def write(self, data: "ReadableBuffer", /) -> int:
         try:

@@ -1,4 +1,4 @@
-"""Tells the code of a system from that of libraries and the bench, and finds its lines in a traceback."""
+"""Distinguishes a system's code from library and bench code in tracebacks."""
 
 import os
 import re
@@ -30,9 +30,9 @@ _LIBRARIES = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib"
 
 
 def line_of(error: BaseException) -> str:
-    """The line that raised the error, or what it was made from, as in `store.py:42`; "" if that is not known.
+    """Return the location of the error's root cause, such as `store.py:42`, or "" if it is unknown.
 
-    Of several it is the last outside of libraries and the bench, which is where its author looks first.
+    Prefer the innermost frame outside libraries and the bench, where the code's author would look first.
     """
     first = first_cause(error)
     frames = [
@@ -46,7 +46,7 @@ def line_of(error: BaseException) -> str:
 
 
 def is_mistake(error: BaseException) -> bool:
-    """Whether the error is one by which Python reports wrong code, such as a typo. No server's failure looks so."""
+    """Return whether the exception type indicates a programming error, such as a typo, and not a server failure."""
     return type(error) in _MISTAKES
 
 
@@ -79,7 +79,7 @@ def _file(filename: str, module: str) -> str:
 def first_cause(error: BaseException) -> BaseException:
     """The exception at the start of a chain of `raise … from`."""
     first, seen = error, {id(error)}
-    while first.__cause__ is not None and id(first.__cause__) not in seen:  # `raise error from error` is a circle
+    while first.__cause__ is not None and id(first.__cause__) not in seen:  # `raise error from error` is a cycle
         first = first.__cause__
         seen.add(id(first))
     return first

@@ -1,4 +1,4 @@
-"""Lengths of time, in the unit in which they are kept everywhere: whole nanoseconds."""
+"""Durations, which are stored as integer nanoseconds throughout."""
 
 import re
 from datetime import timedelta
@@ -11,7 +11,7 @@ MILLISECOND: Final = 1_000_000
 SECOND: Final = 1_000_000_000
 UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
 SHORTEST: Final = 10_000
-"""Nanoseconds. Nothing is answered in less, so a smaller number was meant as seconds or milliseconds."""
+"""Nanoseconds. No response is this fast, so a smaller number was meant as seconds or milliseconds."""
 
 Duration: TypeAlias = str | timedelta | float
 """A time as a user gives it: `"3s"`, a timedelta, or a number."""
@@ -23,7 +23,7 @@ def nanoseconds(text: str) -> int:
 
 
 def length_of(name: str, given: object, least: int = SHORTEST) -> int:
-    """The nanoseconds of a `Duration`; a number is nanoseconds. Raises UsageError unless they are 0 or `least`."""
+    """Convert a `Duration` to nanoseconds, the unit of a number. Raises UsageError unless it is 0 or >= `least`."""
     length: Any = given
     if isinstance(given, str):
         length = _parsed(given)
@@ -45,7 +45,7 @@ def seconds_of(name: str, given: Any) -> Any:
 
 
 def _parsed(text: str) -> int | None:
-    """The nanoseconds of a text; None if it is no length of time."""
+    """Parse a duration into nanoseconds, or return None if it is invalid."""
     parts = re.split(r"([hmnsu]+)", text.strip())
     parts = parts[:-1] if len(parts) > 1 and not parts[-1] else [*parts, "s" if len(parts) == 1 else ""]
     try:
