@@ -7,7 +7,10 @@ from .simulation import WORKSPACE, Simulation
 
 
 def traced_files(server: str, simulation: Simulation, rules: CompatFlags, deliver: Deliver) -> AssertionFiles:
-    """The files of a server. Earlier runs had none, and one more variable in its environment moves its memory."""
+    """Return a server's assertion files.
+
+    Replays of older runs get none, because an extra environment variable would shift the server's memory layout.
+    """
     kind = AssertionFiles if rules.has_assertion_files else _NoFiles
     return kind(server, simulation.workspace, deliver, WORKSPACE)
 

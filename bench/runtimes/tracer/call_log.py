@@ -1,7 +1,7 @@
-"""The system calls of a traced run, and the files that it read. Two logs show where two runs part, and why.
+"""Logs a traced run's system calls and input files. Comparing two logs shows where and why runs diverge.
 
-The tracer writes two files into the workspace (_native/call_log.hpp). A run keeps both as one gzip file: a line of
-JSON (`Head`), and then the tracer's entries.
+The tracer writes two files into the workspace (_native/call_log.hpp). A run stores both in one gzip file: a JSON line
+(`Head`), followed by the tracer's entries.
 """
 
 import gzip
@@ -18,9 +18,9 @@ import msgspec
 
 FORMAT: Final = 1
 ADAPTER: Final = "the adapter"
-"""The name of the machine of a database's adapter and its clients."""
+"""The name of the machine that runs the adapter and its clients."""
 HASHED: Final = 1 << 20
-"""So many bytes of a file are hashed. A library has the hash of its build in the first ones."""
+"""The number of leading bytes hashed per file. They include a library's build id."""
 
 _ENTRY: Final = Struct("=qIHHi")
 _OF_SERVER: Final = "+"
@@ -44,7 +44,7 @@ NAMES: Final = {int(number): name for number, name in (each.split("=") for each 
 
 
 class Call(NamedTuple):
-    """`time` is by the machine's clock, in nanoseconds since the history began. `data` is a hash of written bytes."""
+    """A system call. `time` is machine time in nanoseconds since the history began. `data` hashes written bytes."""
 
     time: int
     machine: str
@@ -54,9 +54,13 @@ class Call(NamedTuple):
 
 
 class Head(msgspec.Struct, frozen=True, kw_only=True):
-    """`origin` is the time of the simulation at which the history begins. `files` has a hash for each file outside the
-    workspace that a program has opened, such as a library, as the file was after the run. `causes` are sentences on
-    what the run has done that a replay need not repeat."""
+    """The header of a call log.
+
+    Attributes:
+        origin: The simulation time at which the history begins.
+        files: A hash of each opened file outside the workspace, such as a library, taken after the run.
+        causes: Descriptions of the run's known sources of nondeterminism.
+    """
 
     format: int = FORMAT
     machines: Sequence[str]
@@ -67,7 +71,7 @@ class Head(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True)
 class TracerFiles:
-    """The two files, as the tracer has written them."""
+    """The raw contents of the tracer's `.calls` and `.paths` files."""
 
     entries: bytes = b""
     paths: bytes = b""
@@ -78,7 +82,7 @@ class TracerFiles:
         return cls(_take(workspace / ".calls"), _take(workspace / ".paths"))
 
     def packed(self, machines: Sequence[str], origin: int, causes: Sequence[str] = ()) -> bytes:
-        """The file that a run keeps."""
+        """Return the compressed call log that is stored with the run."""
         files = {path: digest for path in self._opened() if (digest := _hash(path))}
         head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files, causes=causes))
         return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
@@ -100,7 +104,7 @@ class TracerFiles:
     def _opened(self) -> list[str]:
         entries = (entry.removeprefix(_OF_SERVER) for entry in os.fsdecode(self.paths).split("\0"))
         paths = {_source_of(path) for path in entries if not path.startswith(_SIMULATED)}
-        paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
+        paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # It contains its own path.
         return sorted(filter(str.isprintable, paths))
 
 
@@ -111,7 +115,7 @@ class CallLog:
 
     @classmethod
     def of(cls, packed: bytes) -> "CallLog | None":
-        """None if the bytes are no log in this format."""
+        """Decode a stored log. Return None if it is damaged or has a different format."""
         try:
             line, _, entries = gzip.decompress(packed).partition(b"\n")
             head = msgspec.json.decode(line, type=Head)
@@ -120,14 +124,14 @@ class CallLog:
         return cls(head, entries[: len(entries) - len(entries) % _ENTRY.size]) if head.format == FORMAT else None
 
     def calls(self) -> Iterator[Call]:
-        """The calls from the first one of a server on.
+        """Yield the calls, starting with the first one made by a server.
 
-        Equal runs differ in how the adapter is loaded, and in the paths that it tells the bench. So its first calls and
-        its data are left out.
+        Otherwise identical runs differ in how the adapter loads and in the paths that it sends to the bench, so its
+        initial calls and its data hashes are omitted.
         """
         machines, time, has_begun = dict(enumerate(self.head.machines)), -self.head.origin, False
-        for step, data, node, number, thread in _ENTRY.iter_unpack(self.entries):
-            time += step
+        for time_delta, data, node, number, thread in _ENTRY.iter_unpack(self.entries):
+            time += time_delta
             machine = machines.get(node, "?")
             has_begun |= machine != ADAPTER
             if has_begun:
@@ -143,13 +147,13 @@ def _take(path: Path) -> bytes:
 
 
 def _source_of(path: str) -> str:
-    """Python reads `__pycache__/a.cpython-311.pyc` in place of `a.py`, if it is there."""
+    """Map a bytecode path such as `__pycache__/a.cpython-311.pyc` to `a.py`. Leave other paths unchanged."""
     folder, cache, name = path.rpartition("/__pycache__/")
     return f"{folder}/{name.partition('.')[0]}.py" if cache else path
 
 
 def _hash(path: str) -> str:
-    """The size and the checksum of a file; "" if it is none."""
+    """Return a file's size and checksum, or "" if the path is not a readable file."""
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:

@@ -1,4 +1,4 @@
-"""Writes the packets of a traced run to a pcap file. Simulated connections have no headers, so these are made here."""
+"""Writes a traced run's packets to a pcap file, synthesizing the headers that simulated connections lack."""
 
 import socket
 import struct
@@ -29,7 +29,7 @@ _BITS: Final[dict[int, int]] = {
 _IP: Final = struct.Struct("!BxH4xBBH4s4s")
 _TCP: Final = struct.Struct("!HHIIBBH")
 _LONGEST: Final = 0xFFFF - 40
-"""The most data that fits into a packet of IP, after the headers of IP and TCP."""
+"""The maximum payload of an IP packet in bytes, after the IP and TCP headers."""
 _NUMBERS: Final = 1 << 32
 
 
@@ -43,7 +43,7 @@ class _Side:
 
 
 class PacketCapture:
-    """Gets each packet when it arrives. If the file cannot be written, the run goes on and `problem` says why."""
+    """Records packets as they arrive. A write error does not stop the run, and is described in `problem`."""
 
     def __init__(self, path: Path, timers: Time) -> None:
         self.problem = ""
@@ -52,20 +52,21 @@ class PacketCapture:
         self._file: Capture | None = None
         self._origin: int | None = None
         self._early: list[tuple[bytes, int]] = []
-        """The frames from before the history, with their times."""
+        """The frames captured before the history began, with their times."""
         self._sides: dict[int, tuple[_Side, _Side]] = {}
-        """The sender and the receiver of the packets for each end."""
+        """The (sender, receiver) pair for each receiving end's number."""
 
     def begin(self) -> None:
-        """The history begins now."""
+        """Mark the start of the history, and write the frames buffered so far."""
         self._origin = self._timers.now
         for frame, time in self._early:
             self._write(frame, time - self._origin)
         self._early.clear()
 
     def connect(self, dialler: tuple[int, bytes, int], listener: tuple[int, bytes, int]) -> None:
-        """A connection begins between two ends, each with its number, its packed address and its port."""
-        first = len(self._sides) * 0x9E3779B1 % _NUMBERS  # Wireshark tells a port's connections apart by these numbers.
+        """Register a new connection. Each end is a (number, packed address, port) tuple."""
+        # Wireshark uses initial sequence numbers to distinguish connections that reuse a port.
+        first = len(self._sides) * 0x9E3779B1 % _NUMBERS
         near, far = _Side(*dialler[1:], first), _Side(*listener[1:], first)
         self._sides |= {dialler[0]: (far, near), listener[0]: (near, far)}
 
@@ -77,7 +78,7 @@ class PacketCapture:
             self._segment(receiver, sender, Flag.ACK, b"")
 
     def datagram(self, packet: bytes) -> None:
-        """A packet of IP, whose size and checksum may be missing."""
+        """Record an IP packet. Its length and checksum fields may be unset."""
         *_, protocol, _, source, target = _IP.unpack_from(packet)
         self._add(source, target, protocol, packet[_IP.size :])
 
@@ -117,5 +118,5 @@ class PacketCapture:
 
 
 def _checksum(data: bytes) -> int:
-    """The sum of 16-bit words in ones' complement (RFC 1071)."""
+    """Return the Internet checksum (RFC 1071)."""
     return -int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF

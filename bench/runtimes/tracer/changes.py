@@ -1,7 +1,7 @@
 """The unsynced changes of a disk, as the tracer records them (_native/disk.hpp).
 
-Files and directories are known by their inodes, and 0 stands for none. `number` is the place of a change in the order
-of all changes, and `time` is by the clock of its machine.
+Files and directories are identified by inode, and 0 means none. `number` is a change's sequence number, and `time` is
+measured by its machine's clock.
 """
 
 import os
@@ -15,19 +15,19 @@ _WRITE, _ENTRY, _SYNC, _UNWRITTEN = range(4)
 
 
 class Naming(IntEnum):
-    """Says which changes of names a sync makes durable."""
+    """Selects which directory entry changes a sync makes durable."""
 
     DIRECTORY = 0
-    """Those in the synced directory, which is all that POSIX promises."""
+    """Changes in the synced directory. POSIX guarantees no more."""
     FILE = 1
-    """Also those of the synced file itself, as on Btrfs."""
+    """Also changes to the synced file's own path, as on Btrfs."""
     JOURNAL = 2
-    """All up to the last change of the synced file's size or name, as on ext4 and XFS. An overwrite is none."""
+    """All changes up to the synced file's last size or name change, as on ext4 and XFS. Overwrites do not count."""
 
 
 @dataclass(frozen=True)
 class Overwrite:
-    """A write of `count` bytes, or a change of a file's size. The file had the bytes `replaced` at `start` before."""
+    """A write of `count` bytes, or a file size change. `replaced` holds the previous bytes at offset `start`."""
 
     number: int
     file: int
@@ -40,7 +40,7 @@ class Overwrite:
 
 @dataclass(frozen=True)
 class Relink:
-    """A name has got another file or directory. The two names of a rename have the same number."""
+    """A directory entry's change from inode `before` to `after`. Both entries of a rename share one number."""
 
     number: int
     directory: int
@@ -53,7 +53,7 @@ class Relink:
 
 @dataclass(frozen=True)
 class Sync:
-    """A sync of a directory or a file that has ended. Its number is from its beginning."""
+    """A completed sync of a file or directory. Its number was assigned when it started."""
 
     number: int
     inode: int
@@ -61,7 +61,7 @@ class Sync:
 
 @dataclass(frozen=True)
 class UnwrittenPage:
-    """A sync of the page at `start` has failed. The file shows its new content, but the disk still has `on_disk`."""
+    """A page at offset `start` whose sync failed. Reads return the new content, but the disk holds `on_disk`."""
 
     number: int
     file: int
@@ -73,7 +73,7 @@ Change = Overwrite | Relink | Sync | UnwrittenPage
 
 
 def decode(records: bytes) -> list[Change]:
-    """The changes in their order."""
+    """Decode the tracer's records, and return the changes sorted by number."""
     changes: list[Change] = []
     end = 0
     while end < len(records):

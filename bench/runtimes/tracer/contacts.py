@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from ._native._tracer import Loop
 
 LOOPBACK_SIX: Final = "127.255.255.6"
-"""Stands for `::1` (_native/calls/addresses.hpp)."""
+"""The IPv4 address that represents `::1` (_native/calls/addresses.hpp)."""
 
 
 class Route(NamedTuple):
@@ -25,7 +25,7 @@ class Route(NamedTuple):
 
 
 class Contacts:
-    """`hosts` has the address of each node as a number. Times are those of the simulation."""
+    """The routes that each node has tried. `hosts` maps nodes to numeric addresses. Times are simulation times."""
 
     def __init__(self, loop: "Loop", hosts: dict[str, int]) -> None:
         self._loop = loop
@@ -39,13 +39,13 @@ class Contacts:
         self._last_datagrams[node][route] = self._loop.now()
 
     def routes(self, node: str) -> Iterator[tuple[Route, int]]:
-        """Each route that the node has tried, with the time of its last traffic, or -1 if it never got through."""
+        """Yield each route that the node has tried, with the time of its last traffic, or -1 if it had none."""
         for route, last_datagram in self._last_datagrams[node].items():
             far_host = self._hosts.get(route.target, 0)
             last_packet = self._loop.last_contact(route.machine, self._hosts[node], far_host, route.port)
             yield route, max(last_datagram, last_packet)
 
     def partners(self, node: str, since: int) -> list[str]:
-        """The nodes that this one has called and exchanged data with since that time, the latest last."""
+        """Return the targets of the node's routes that have had traffic at or after `since`, most recent last."""
         recent = sorted((time, route.target) for route, time in self.routes(node) if time >= since)
         return [target for _, target in recent]

@@ -1,4 +1,4 @@
-"""Keeps the bench on the processor of its tracer."""
+"""Pins the bench to the same CPU as its tracer."""
 
 import os
 import threading
@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Final
 
 _PROCESSOR: Final = 36
-"""The place of the processor among the fields of /proc/*/stat that follow the name."""
+"""The index of the `processor` field in /proc/*/stat, counted after the command name."""
 
 
 class SharedProcessor:
-    """The bench, the tracer and the programs take turns, and a turn is much quicker if all are on one processor.
+    """Selects one CPU for the bench, the tracer and the programs. They take turns, which is much faster on one CPU.
 
-    Several runs at a time must not stay on the same one while another is idle. So the bench now and then sleeps for a
-    moment without being bound, wakes where the kernel finds room, and the others follow it.
+    Concurrent runs should not share a CPU while another is idle. The bench therefore periodically unpins itself and
+    sleeps briefly. The kernel wakes it on a CPU with spare capacity, and the other processes follow.
     """
 
     def __init__(self) -> None:
@@ -24,16 +24,16 @@ class SharedProcessor:
         self._number = min(self._allowed)
 
     def choose(self) -> int:
-        """The number of the processor on which the tracer is to carry out the next requests."""
+        """Let the kernel choose a CPU, pin the bench to it, and return its number for the next tracer requests."""
         self.release()
         time.sleep(1e-5)
-        with suppress(OSError):  # without the binding a run is only slower
+        with suppress(OSError):  # An unpinned run is only slower.
             fields = Path(f"/proc/self/task/{self._thread}/stat").read_text().rpartition(")")[2].split()
             self._number = int(fields[_PROCESSOR])
             os.sched_setaffinity(self._thread, {self._number})
         return self._number
 
     def release(self) -> None:
-        """Let the bench run on all its processors again."""
+        """Unpin the bench."""
         with suppress(OSError):
             os.sched_setaffinity(self._thread, self._allowed | os.sched_getaffinity(self._thread))

@@ -25,7 +25,7 @@ file's new size may then wait for 30 s in the journal of XFS (`fs.xfs.xfssyncd_c
 
 
 class TracedDisk:
-    """The files in the workspace's folder `name`, as the machine with this number changes them."""
+    """The disk of machine `number`, backed by the workspace folder `name`."""
 
     def __init__(self, simulation: Simulation, number: int, name: str, naming: Naming) -> None:
         self._simulation = simulation
@@ -36,10 +36,10 @@ class TracedDisk:
         self.leaves_zeros = not simulation.is_former
         """See `Tolerance.zeros`."""
         self._stalled: int | None = None
-        """Since when the disk writes nothing, by the machine's clock."""
+        """The machine time at which the disk stalled, if it has."""
         self._mounts = 0
         self._turn = self._seed("turn")
-        """Counts the power failures that had something to lose, from a seeded number."""
+        """Counts the faults that found unsynced changes, starting from a seeded number."""
         self._is_mounted = False
         self._failing = (0.0, 0.0)
 
@@ -48,19 +48,19 @@ class TracedDisk:
         return self._simulation.workspace / self._name
 
     def mount(self) -> None:
-        """Begin to record changes. All that is in the directory now is durable."""
+        """Start recording changes. The directory's current contents count as durable."""
         self._mounts += 1
         self._is_mounted = True
         self._stalled = None
         self._tracer.mount(self._number, self._name, self._seed("syncs"), self.naming)
 
     def stall(self) -> None:
-        """Let no sync return any more, until the next mount."""
+        """Block all syncs until the next mount."""
         self._stalled = self._simulation.loop.time_of(self._number)
         self._tracer.stall(self._number)
 
     def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
-        """From now on this share of the syncs fail with EIO, or of the writes with ENOSPC, unless they go "well"."""
+        """Fail a fraction `rate` of syncs (EIO) and writes (ENOSPC). The value "well" exempts that type of call."""
         self._failing = (rate * (syncs != "well"), rate * (writes != "well"))
         self._tracer.fail(self._number, *self._failing)
 
@@ -70,7 +70,7 @@ class TracedDisk:
         return self._tracer.fail(self._number, *self._failing)
 
     def lose_unsynced(self, family: Family) -> list[Loss]:
-        """Lose changes as this family of faults does. The machine must be down."""
+        """Discard unsynced changes according to the fault type, and return the losses. The machine must be down."""
         if not self._is_mounted:
             return []
         self._is_mounted = False

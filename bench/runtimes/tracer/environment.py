@@ -1,4 +1,4 @@
-"""The environment of traced programs. It leaves out what differs from shell to shell, because that changes runs."""
+"""Builds the environment of traced programs, omitting variables that differ between shells and would change runs."""
 
 import mmap
 import os
@@ -13,10 +13,10 @@ FIXED: Final[Mapping[str, str]] = {
     "TZ": "UTC",
     # A first run would compile modules that later runs only load.
     "PYTHONDONTWRITEBYTECODE": "1",
-    # With more, Go's collector sometimes spins on memory until a thread goes on that the tracer has stopped.
+    # With more, Go's garbage collector sometimes spins while waiting for a thread that the tracer has stopped.
     "GOMAXPROCS": "1",
-    # Java would keep a file in /tmp under its process id, which runs at the same time have in common.
-    # And the length of the user's name decides when it compiles the code that copies texts.
+    # Java would create a file in /tmp named after its process id, which concurrent runs share. The length of the user
+    # name also affects when Java compiles its string-copying code.
     "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData -Duser.name=user -Duser.home=/sys/caller/home",
 }
 
@@ -24,8 +24,10 @@ LINKED: Final[Mapping[str, str]] = {
     "PATH": "/sys/caller/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "HOME": "/sys/caller/home",
 }
-"""They lead to the caller's programs and home (_native/caller.hpp), but their texts are the same for all callers.
-Even the length matters: Go copies its environment to the heap, so a longer PATH would move each collection."""
+"""Fixed paths that link to the caller's programs and home directory (_native/caller.hpp).
+
+Even the length matters: Go copies its environment to the heap, so a longer PATH would shift every garbage collection.
+"""
 
 SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
     b"/ld-": ("LD_LIBRARY_PATH",),
@@ -37,7 +39,7 @@ SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
     b"ruby": ("GEM_HOME", "GEM_PATH", "RUBYLIB"),
     b"DOTNET_ROOT": ("DOTNET_ROOT",),
 }
-"""The variables by which runtimes find libraries, by a pattern in each program that loads or starts the runtime."""
+"""Each runtime's library search variables, keyed by a pattern found in executables that load or start it."""
 
 SHELLS: Final = ("sh", "bash", "dash", "zsh")
 _NOTE_OF_GO: Final = b"\4\0\0\0Go\0\0"
@@ -45,21 +47,24 @@ _NOTE_OF_GO: Final = b"\4\0\0\0Go\0\0"
 
 
 def of_program(caller: Mapping[str, str], command: Sequence[str]) -> dict[str, str]:
-    """The variables of a server or a node, if the bench has those of `caller`.
+    """Return the environment for a server or node, given the bench's environment `caller`.
 
-    It gets a search path only if a program in its command may need that: `redis-server` gets no PYTHONPATH, but
+    A search path is passed on only if a program in the command may need it: `redis-server` gets no PYTHONPATH, but
     `python3 node.py`, `env python3 node.py` and `./start.sh` do.
     """
-    given = [pattern for pattern, names in SEARCH_PATHS.items() if any(name in caller for name in names)]
-    programs = [path for word in command if given and (path := shutil.which(word, path=caller.get("PATH")))]
-    needed = [pattern for pattern in given if any(_may_need(program, pattern) for program in programs)]
+    candidates = [pattern for pattern, names in SEARCH_PATHS.items() if any(name in caller for name in names)]
+    programs = [path for word in command if candidates and (path := shutil.which(word, path=caller.get("PATH")))]
+    needed = [pattern for pattern in candidates if any(_may_need(program, pattern) for program in programs)]
     paths = {name: caller[name] for pattern in needed for name in SEARCH_PATHS[pattern] if name in caller}
     return {**LINKED, **paths, **FIXED}
 
 
 def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
-    """The variables of an adapter, which may read any of the caller's. Those that steer Python or its libraries are
-    left out: the locale, proxies, the folder of temporary files, and options such as PYTHONHASHSEED."""
+    """Return the environment for an adapter, which may read any of the caller's variables.
+
+    Variables that configure Python or its libraries are omitted: the locale, proxies, TMPDIR, and options such as
+    PYTHONHASHSEED.
+    """
 
     def steers(name: str) -> bool:
         if name.startswith("PYTHON"):
@@ -70,21 +75,25 @@ def of_adapter(caller: Mapping[str, str]) -> dict[str, str]:
 
 
 def of_tracer(caller: Mapping[str, str]) -> dict[str, str]:
-    """The variables of the tracer's own process, which runs in another folder."""
+    """Return the tracer's environment. PATH is made absolute, because the tracer runs in a different directory."""
     folders = (os.path.abspath(each) for each in caller.get("PATH", os.defpath).split(os.pathsep))
-    kept = {name: caller[name] for name in ("HOME", "LD_LIBRARY_PATH") if name in caller}
-    return {**kept, **FIXED, "PATH": os.pathsep.join(folders)}
+    inherited = {name: caller[name] for name in ("HOME", "LD_LIBRARY_PATH") if name in caller}
+    return {**inherited, **FIXED, "PATH": os.pathsep.join(folders)}
 
 
 def located(command: Sequence[str], variables: Mapping[str, str]) -> list[str]:
-    """The command with the real path of its program, if it names one in the caller's PATH."""
+    """Resolve the command's program in the caller's PATH, unless `variables` sets a custom PATH."""
     is_searched = "/" not in command[0] and variables["PATH"] == LINKED["PATH"]
-    found = shutil.which(command[0]) if is_searched else None
-    return [os.path.abspath(found) if found else command[0], *command[1:]]
+    executable = shutil.which(command[0]) if is_searched else None
+    return [os.path.abspath(executable) if executable else command[0], *command[1:]]
 
 
 def _may_need(program: str, pattern: bytes) -> bool:
-    """A script or a shell may start anything. A program in Go is seldom linked with a runtime, but has many words."""
+    """Return whether a program may load or start the runtime that `pattern` identifies.
+
+    Scripts and shells may start anything. Go programs rarely link a runtime but contain many strings, so only their
+    first bytes are searched.
+    """
     with (
         suppress(OSError, ValueError),
         open(program, "rb") as file,

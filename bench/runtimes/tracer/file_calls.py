@@ -1,4 +1,4 @@
-"""Keeps the calls with which a traced machine changes and syncs its files, for the report of a failure."""
+"""Records a traced machine's file changes and syncs for the failure report."""
 
 from itertools import count
 
@@ -12,7 +12,7 @@ from .simulation import Simulation
 
 
 class FileCalls:
-    """`calls` are in the order of time. The tracer does not say which sync ends, so overlapping ones get no end."""
+    """Collects `calls` in time order. Overlapping syncs get no duration: the tracer does not report which one ended."""
 
     def __init__(self, simulation: Simulation, name: str) -> None:
         self.calls: list[FileCall] = []
@@ -20,14 +20,14 @@ class FileCalls:
         self._name = name
         self._numbers = count(1)
         self._asked: FileCall | None = None
-        """The latest call, if it is a sync that is still to begin."""
+        """The latest call, if it is a sync that has not started yet."""
         self._syncs = 0
         """The number of syncs that are under way."""
         self._only_sync: int | None = None
-        """The place of the sync that is under way, unless another one has overlapped with it."""
+        """The index in `calls` of the sync in progress, unless another sync has overlapped it."""
 
     def add(self, details: bytes, time: int, *, is_stopped: bool) -> None:
-        """The machine is about to make a call."""
+        """Record a call that the machine is about to make."""
         step, extent = step_of(details)
         start, size, data = extent.start, extent.size, self._simulation.kept("write", extent.data)
         call = FileCall(self._name, time, step.call, step.path, step.new_path, start, size, data, is_stopped)
@@ -35,14 +35,14 @@ class FileCalls:
         self._asked = self.calls[-1] if step.call == "sync" else None
 
     def end_slice(self, moment: TriggerEvent | None, time: int) -> None:
-        """The start and the end of a sync each end a slice. The data of that slice leaves at the same time."""
+        """Record the sync start or completion that ended a slice, if any. The slice's data is sent at that time too."""
         if moment == "sync_start":
-            asked, self._asked = self._asked, None
-            if asked is not None and not asked.is_stopped:
+            pending, self._asked = self._asked, None
+            if pending is not None and not pending.is_stopped:
                 self.calls.pop()
             self._only_sync = None if self._syncs else len(self.calls)
             self._syncs += 1
-            path, number = (asked.path, asked.number) if asked else ("", 0)
+            path, number = (pending.path, pending.number) if pending else ("", 0)
             self.calls.append(FileCall(self._name, time, "sync", path, number=number))
         elif moment == "sync_done":
             self._syncs -= 1
@@ -55,7 +55,7 @@ class FileCalls:
         self._end_sync(is_cut_short=True)
 
     def _end_sync(self, ended: int | None = None, *, is_cut_short: bool = False) -> None:
-        if (place := self._only_sync) is not None:
-            call = self.calls[place]
-            takes = None if ended is None else ended - call.time
-            self.calls[place], self._only_sync = replace(call, takes=takes, is_cut_short=is_cut_short), None
+        if (index := self._only_sync) is not None:
+            call = self.calls[index]
+            duration = None if ended is None else ended - call.time
+            self.calls[index], self._only_sync = replace(call, takes=duration, is_cut_short=is_cut_short), None

@@ -11,7 +11,7 @@ from .self_test import best_isolation
 
 
 def properties() -> dict[str, str]:
-    """The properties by their names, as a replay that differs shows them."""
+    """Return the host's properties, keyed by the labels shown when a replay diverges."""
     processor = _first_processor()
     variables = (name for names in SEARCH_PATHS.values() for name in names)
     return {

@@ -1,4 +1,4 @@
-"""The error that a machine sends back for a datagram that no socket wants (RFC 792)."""
+"""Builds the ICMP error for a datagram sent to a closed port (RFC 792)."""
 
 import socket
 import struct
@@ -6,11 +6,11 @@ from typing import Final
 
 _PORT_UNREACHABLE: Final = bytes((3, 3))
 _HEADERS: Final = 28
-"""The bytes of the headers of IP and UDP, which the error quotes."""
+"""The size in bytes of the IP and UDP headers, which the error quotes."""
 
 
 def port_unreachable(packet: bytes) -> bytes:
-    """The packet of IP that answers this one. The kernel fills in its size and its own checksum."""
+    """Return the error for `packet` as an IP packet. The kernel fills in the IP length and checksum."""
     sender, receiver = packet[12:16], packet[16:20]
     rest = bytes(4) + packet[:_HEADERS]
     checksum = -int.from_bytes(_PORT_UNREACHABLE + rest) % 0xFFFF  # a sum of words in ones' complement

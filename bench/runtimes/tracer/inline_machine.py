@@ -1,4 +1,4 @@
-"""A machine of the simulator whose program is a Python function in the bench, and its sockets on the simulated TCP."""
+"""A simulated machine that runs a Python function inside the bench, with sockets on the simulated TCP network."""
 
 import errno
 import os
@@ -17,13 +17,13 @@ from .simulation import Simulation
 
 NEVER: Final = (1 << 63) - 1
 SEND_BUFFER: Final = 104 << 10
-"""As for traced programs (_native/handover.hpp). The default differs between hosts, and runs would differ with it."""
+"""In bytes, as for traced programs (_native/handover.hpp). The default varies by host, which would change runs."""
 SEND_AGAIN: Final = 500_000
 """Nanoseconds between attempts to write to a full socket. The loop does not say when it has made room."""
 
 
 class InlineMachine:
-    """Runs `program` in a greenlet at this address. `after_slice` is called outside of it, whenever it has to wait.
+    """Runs `program` in a greenlet at this address. Each time it waits, `after_slice` is called outside the greenlet.
 
     Only the program may call `wait`, `sleep` and `dial`. Nothing is patched, so it must not block in any other way.
     """
@@ -86,18 +86,18 @@ class InlineMachine:
         return UPTIME + self.now()
 
     def dial(self, address: str, port: int, timeout: float) -> "InlineSocket":
-        ours, loops = socket.socketpair()
-        for each in (ours, loops):
+        local_end, loop_end = socket.socketpair()
+        for each in (local_end, loop_end):
             each.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
-        end = self._relay.dial(self._number, self._address, (address, port), loops.detach())
-        link = self.sockets[end] = InlineSocket(self, end, ours, timeout)
+        end = self._relay.dial(self._number, self._address, (address, port), loop_end.detach())
+        link = self.sockets[end] = InlineSocket(self, end, local_end, timeout)
         link.await_handshake()
         return link
 
     # Called by the loop
 
     def run(self) -> int:
-        """Run one slice. Returns the time of the next."""
+        """Run one slice, and return the time of the next."""
         if self._greenlet is None:
             self._greenlet = greenlet(self._program)
         until: int = self._greenlet.switch()
@@ -137,7 +137,7 @@ class InlineSocket:
         self._timeout = round(seconds * SECOND)
 
     def await_handshake(self) -> None:
-        """The loop refuses a connection by closing its end."""
+        """Wait until the connection is established. The loop refuses a connection by closing its end."""
         deadline = self._machine.now() + self._timeout
         try:
             while not self.is_established:

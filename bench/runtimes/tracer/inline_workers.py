@@ -41,7 +41,7 @@ class InlineLauncher:
 
 
 class InlineWorker:
-    """A worker, and the `MessagePipe` to it. `heard` is called for each of its messages."""
+    """An in-process worker that is also its `MessagePipe`. `heard` is called for each message from the worker."""
 
     def __init__(
         self, adapter: Adapter, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str
@@ -89,7 +89,7 @@ class InlineWorker:
         """The counterpart of `serve` in processes/clients/worker.py."""
         reply = self._messages.append
         session = Session(*self._adapter, lambda server: reply(Sending(server)), self.machine)
-        unpacked = lru_cache(2)(self._unpacked)  # The calls of `ready` and `role` come again and again.
+        unpacked = lru_cache(2)(self._unpacked)  # The same `ready` and `role` calls recur often.
         while True:
             while not self._requests:
                 self.machine.wait()
@@ -110,7 +110,7 @@ class InlineWorker:
         return invocation, site and self._dialling_here(site), renew
 
     def _dialling_here(self, sites: Any) -> Any:
-        """A site, or nested lists of sites, that connect from this worker's machine."""
+        """Return a copy of a site, or of nested site lists, that connects from this worker's machine."""
         if isinstance(sites, list):
             return [*map(self._dialling_here, sites)]
         return replace(sites, dial=cast(Dial, self.machine.dial))

@@ -1,7 +1,7 @@
-"""Delays or loses single requests and answers between traced programs, while all others go on.
+"""Delays or drops individual requests and responses between traced programs, without affecting other connections.
 
-It does only what a network can do to TCP. The later bytes of a connection wait behind a late request, and a lost one
-resets its connection.
+It only does what a network can do to TCP: later bytes queue behind a delayed request, and a dropped request resets its
+connection.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -19,15 +19,15 @@ from .simulation import Simulation
 from .wire import Packet, Wire
 
 APART: Final = 100 * MILLISECOND
-"""The requests that still wait at the end of a fault go on within this time, in any order."""
+"""Requests still held when a fault ends are released within this time, in random order."""
 ALONE: Final = 2 * SECOND
-"""While one request is late, others must be free to overtake it. So plain delays wait for each other, up to so long."""
+"""The longest time for which one plain delay prevents the next, so that requests can overtake the delayed one."""
 LAST_BREATH: Final = 500 * MILLISECOND
-"""An answer waits for so long if its receiver is about to be killed."""
+"""How long a response is held if its receiver is about to be killed."""
 
 
 class Call(NamedTuple):
-    """A connection of the node `caller` to the node `callee`. `machine` runs the program that has dialled."""
+    """A connection from node `caller` to node `callee`. `machine` runs the program that opened it."""
 
     caller: str
     callee: str
@@ -37,7 +37,7 @@ class Call(NamedTuple):
 
 @dataclass
 class _Trap:
-    """A fault of requests that is in force. `held` are the ends whose data it keeps back, with their wires."""
+    """An active request fault. `held` maps the connection ends whose data it delays to their wires."""
 
     fault: Fault
     links: Collection[tuple[str, str]]
@@ -55,20 +55,20 @@ class _Trap:
 
 
 class Interceptor:
-    """The lever `Requests`. `groups` has the group of each server."""
+    """Implements the `Requests` fault primitive. `groups` maps each server to its group."""
 
     def __init__(self, simulation: Simulation, groups: Mapping[str, str]) -> None:
         self.kinds = RequestKinds()
         self.caught: Callable[[int, str], None] = lambda unit, server: None
-        """Is told the server that waits for a request which a fault has caught, or the one that a client has asked."""
+        """Called when a fault catches a message, with the fault id and the caller (or the callee, for a client)."""
         self.finished: Callable[[int], None] = lambda unit: None
-        """Is told of a fault that has done all that it can."""
+        """Called with the id of a one-shot fault once it has dropped or released its message."""
         self.interrupts: Callable[[Call, InFlightMessage], bool] | None = None
-        """Gets the answers during the first start, and says whether their receiver is about to be killed."""
+        """Called for each response during the first startup. Returns whether its receiver is about to be killed."""
         self._simulation = simulation
         self._groups = groups
         self._ends: dict[int, tuple[Call, bool]] = {}
-        """The call of each end, and whether it is the end that gets the answers."""
+        """For each end, its connection and whether it receives the responses."""
         self._traps: dict[int, _Trap] = {}
         self._next_delay = 0
 
@@ -82,33 +82,33 @@ class Interceptor:
                 self._simulation.timers.call(trap.random.randrange(APART), self._release, trap, end)
 
     def connect(self, ends: tuple[int, int], caller: str, callee: str, machine: int, port: int) -> None:
-        """A connection begins. The first end is the caller's."""
+        """Register a new connection. The first end is the caller's."""
         call = Call(caller, callee, machine, KindReader(port))
         self._ends |= {ends[0]: (call, True), ends[1]: (call, False)}
 
     def passes(self, wire: Wire, packet: Packet) -> bool:
-        """Data has crossed a wire. Returns False if it is lost."""
+        """Apply request faults to an arriving data packet. Return False if it is dropped."""
         end = packet.receiver
         if end not in self._ends:
             return True
-        call, is_answer = self._ends[end]
-        passing = call.reader.read(packet.data, from_client=not is_answer)
+        call, is_response = self._ends[end]
+        messages = call.reader.read(packet.data, from_client=not is_response)
         if self.interrupts is not None:
-            if is_answer and any(self.interrupts(call, each) for each in passing):
+            if is_response and any(self.interrupts(call, each) for each in messages):
                 wire.hold(end)
                 self._simulation.timers.call(LAST_BREATH, wire.let_go, end)
             return True
-        if not is_answer:
-            for each in passing:
+        if not is_response:
+            for each in messages:
                 self.kinds.see(each, (call.caller, call.callee))
-        return self._passes_traps(wire, end, passing)
+        return self._passes_traps(wire, end, messages)
 
     def _passes_traps(self, wire: Wire, end: int, passing: Collection[InFlightMessage]) -> bool:
-        call, is_answer = self._ends[end]
+        call, is_response = self._ends[end]
         kinds = [] if wire.is_holding(end) else [each.kind for each in passing]
         now = self._simulation.now
-        free = (each for each in self._traps.values() if now >= self._next_delay or not each.fault.is_plain_delay)
-        trap = next((each for each in free if each.catches(call, kinds, is_answer=is_answer)), None)
+        eligible = (each for each in self._traps.values() if now >= self._next_delay or not each.fault.is_plain_delay)
+        trap = next((each for each in eligible if each.catches(call, kinds, is_answer=is_response)), None)
         if trap is None:
             return True
         trap.effect.count += 1

@@ -1,4 +1,4 @@
-"""Finds the limits of the simulator that the log of a server shows. The tracer remarks on the others."""
+"""Recognizes simulator limits from errors in a server's log. The tracer reports the other limits directly."""
 
 import re
 from pathlib import Path
@@ -16,13 +16,13 @@ _SIGNS: Final = (
         "looked up a host name, but only the run's servers resolve in the simulator",
     ),
 )
-"""How C, Go, Java and Node.js word an error, and the limit that causes it."""
+"""Patterns for C, Go, Java and Node.js error messages, each with the limit that causes the error."""
 
 
 def limits_in(log: Path, date: str, error: str = "") -> list[str]:
-    """Sentences without a subject. A server logs many errors that it survives, so only its last ones count.
+    """Describe the limits that a server hit, as phrases that follow its name.
 
-    `error` is what its client has said.
+    Servers log many harmless errors, so only the last ones are searched, together with the client's `error`.
     """
     last = f"{error_and_tail_of(log)} {error}"
     return [limit.format(date=date) for sign, limit in _SIGNS if re.search(sign, last, re.IGNORECASE)]

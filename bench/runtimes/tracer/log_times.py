@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 class LogTimes:
-    """The sizes that a log file had after the slices in which it grew."""
+    """Tracks a log file's size after each slice in which it grew."""
 
     def __init__(self, path: Path) -> None:
         self._path = str(path)
@@ -16,7 +16,7 @@ class LogTimes:
         self._times = [0]
 
     def look(self, now: int) -> None:
-        """A slice has ended at this time (nanoseconds)."""
+        """Record the log's size at the end of a slice. `now` is in nanoseconds."""
         try:
             size = os.stat(self._path).st_size
         except OSError:  # The run does not depend on its logs.
@@ -26,11 +26,11 @@ class LogTimes:
             self._times.append(now)
 
     def lines(self, since: int = 0) -> Iterator[tuple[int, str]]:
-        """The lines that are not empty, from a time on, each after its time."""
+        """Yield (time, text) for each non-blank line written at or after `since`."""
         with suppress(OSError), open(self._path, "rb") as file:
             start = file.seek(self._sizes[max(0, bisect_left(self._times, since) - 1)])
             for line in file:
-                place = bisect_left(self._sizes, start + 1)
+                index = bisect_left(self._sizes, start + 1)
                 start += len(line)
-                if line.strip() and place < len(self._times):
-                    yield self._times[place], line.decode(errors="replace").rstrip()
+                if line.strip() and index < len(self._times):
+                    yield self._times[index], line.decode(errors="replace").rstrip()

@@ -1,4 +1,4 @@
-"""Describes what each file has lost in a fault: how old that was, and whether ext4 would have kept it."""
+"""Describes each file's loss in a fault, including its age and whether ext4 would have prevented it."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -12,11 +12,11 @@ from .changes import Change, Overwrite, Relink
 from .surviving_writes import LostData, Survivors
 
 COMMIT: Final = 7 * SECOND
-"""By this age ext4 has made a change of names durable. Its option `commit` is 5 s, and its timer is rounded up."""
+"""The age by which ext4 has made a directory change durable. Its `commit` option is 5 s, and the timer rounds up."""
 
 
 def losses(server: str, seen: Tree, changes: Sequence[Change], kept: Survivors, now: int) -> Iterator[Loss]:
-    """The paths that have lost a write, or have another file than the programs have `seen`, in their order."""
+    """Yield a `Loss` for each path, in sorted order, that lost a write or whose entry differs from the `seen` tree."""
     ages = {each.number: max(0, now - each.time) for each in changes if isinstance(each, Overwrite | Relink)}
     relinks: defaultdict[int, list[Relink]] = defaultdict(list)
     for change in changes:
@@ -27,9 +27,9 @@ def losses(server: str, seen: Tree, changes: Sequence[Change], kept: Survivors, 
     for path in sorted(before | after):
         parts: list[tuple[str, Sequence[int], bool]] = []
         if before.get(path) != after.get(path):
-            # The change that took the name from the file that has it again, or else gave it to the one that lacks it.
-            own = relinks[after.get(path) or before[path]]
-            numbers = [each.number for each in own if each.name == path.rpartition("/")[2]][-1:]
+            # The lost change either unlinked the file that is now restored, or linked the one that is now missing.
+            file_relinks = relinks[after.get(path) or before[path]]
+            numbers = [each.number for each in file_relinks if each.name == path.rpartition("/")[2]][-1:]
             newest = relinks[before.get(path) or after[path]][-1:]
             parts.append(("its name", numbers, any(ages[each.number] > COMMIT for each in newest)))
         if path in after and (data := kept.lost.get(after[path])):
@@ -42,6 +42,6 @@ def losses(server: str, seen: Tree, changes: Sequence[Change], kept: Survivors, 
 
 
 def _flushes(relink: Relink, file: int, data: LostData, tree: Tree) -> bool:
-    """ext4 writes a file's data before it commits a rename of that file over another (`auto_da_alloc`)."""
+    """Return whether ext4 would have flushed the lost data because the file replaced another (`auto_da_alloc`)."""
     has_replaced = relink.before != 0 and relink.after == file == tree.find(relink.directory, relink.name)
     return has_replaced and bool(data.changes) and max(data.changes) < relink.number

@@ -19,15 +19,15 @@ if TYPE_CHECKING:
     from .lines.recorder import Recorder
 
 APART: Final = 3 * MILLISECOND
-"""Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
+"""The approximate interval between machine starts. Real starts differ too, and many programs seed from the clock."""
 
 
 class Machine:
-    """Runs in slices, each until all its threads wait. The loop plans and runs them (_native/loop/machines.hpp).
+    """A node that runs in *slices*, each lasting until all its threads wait. See _native/loop/machines.hpp.
 
-    `ran` is called with a slice and with the time from now to its end (nanoseconds). The effects of the slice must
-    not reach other machines sooner. A machine with an `address` connects through the relay, and `ran` is not told of
-    its slices that have only used the network.
+    `ran` is called with a slice and the nanoseconds from now until it ends. The slice's effects must not reach other
+    machines sooner. A machine with an `address` connects through the relay, and its network-only slices are not passed
+    to `ran`.
     """
 
     def __init__(
@@ -39,15 +39,15 @@ class Machine:
         simulation.names.append(name)
         self.up = False
         self.code: int | None = None
-        """The exit code of a program that has ended by itself."""
+        """The exit code of a program that exited without `kill`."""
         self.look = LOOK
-        """How long it takes its programs to read the clock."""
+        """The nanoseconds that one clock read takes."""
         self.starts = 0
         """How many programs it has started."""
         self.file_calls: FileCalls | None = None
-        """Is set if the calls on its files are kept."""
+        """Set if file system calls are recorded."""
         self.lines: Recorder | None = None
-        """Is set if its source lines are recorded."""
+        """Set if source lines are recorded."""
         self._simulation = simulation
         self._tracer = simulation.tracer
         self._loop = simulation.loop
@@ -58,9 +58,9 @@ class Machine:
     def start(
         self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
     ) -> None:
-        """Prepare these programs. They run from the first `write` or `wake` on.
+        """Prepare these programs. They begin to run at the first `write` or `wake`.
 
-        Each start has a seed of its own, so that a fault elsewhere does not change the program's random numbers.
+        Each start has a separate seed, so that a fault elsewhere does not change the program's random numbers.
         """
         simulation = self._simulation
         if self.lines is not None:
@@ -76,25 +76,25 @@ class Machine:
         self._namers = {name: kind.namer() for name, kind in KINDS.items() if kind.namer}
 
     def write(self, data: bytes) -> None:
-        """Add to its standard input, and run it at once."""
+        """Append to the machine's standard input, and run it immediately."""
         self._loop.run(self.number, data)
 
     def wake(self) -> None:
-        """Plan a slice as soon as possible, because one of its sockets has become ready."""
+        """Schedule a slice as soon as possible, for example because a socket has become ready."""
         self._loop.wake(self.number)
 
     def terminate(self, signal: int = SIGTERM) -> None:
-        """Ask its programs to end."""
+        """Send a termination signal to the machine's programs."""
         if self.up:
             self._tracer.terminate(self.number, signal)
             self.wake()
 
     def listens_at(self) -> list[str]:
-        """The addresses and ports at which it accepts connections."""
+        """Return the `address:port` endpoints at which the machine accepts connections."""
         return self._tracer.listening(self.number) if self.up else []
 
     def kill(self) -> None:
-        """End all its processes. The files keep all that was written."""
+        """Kill all processes, without losing any written data."""
         if self.up:
             self._tracer.kill(self.number)
         if self.file_calls is not None:
@@ -103,7 +103,7 @@ class Machine:
         self.up, self.code = False, None
 
     def release(self) -> list[StoppedProcess]:
-        """Stop its processes for good, so that a debugger can attach. Returns their ids."""
+        """Permanently stop the processes so that a debugger can attach, and return them."""
         self.pause()
         return self._tracer.release(self.number) if self.up else []
 
@@ -115,22 +115,22 @@ class Machine:
         self._run()
 
     def block_writes(self, time: int) -> None:
-        """Let its threads wait for so long before they change a file. The other threads go on."""
+        """Block file changes for `time` nanoseconds. Threads that change no files keep running."""
         if self.up:
             self._tracer.block(self.number, time)
 
     def drift(self, gain: int) -> None:
-        """Make its clocks run faster than time, by parts per billion."""
+        """Make the machine's clocks run fast by `gain` parts per billion."""
         self._loop.drift(self.number, gain)
         self._run()
 
     def skip(self, time: int) -> None:
-        """Set all its clocks forwards for good, as if it had stood still for so long."""
+        """Permanently advance all the machine's clocks, as if it had been suspended for `time` nanoseconds."""
         self._loop.skip(self.number, time)
         self._run()
 
     def jump(self, step: int) -> None:
-        """Set its wall clock forwards or back."""
+        """Move the wall clock forward or back by `step` nanoseconds."""
         self._loop.jump(self.number, step)
         self._run()
 
@@ -139,7 +139,7 @@ class Machine:
             self.wake()
 
     def answer(self, question: bytes, time: int, delay: int) -> bytes:
-        """See `MachineHooks`, also for the next two methods."""
+        """Reply to a tracer query. This method and the next two implement `MachineHooks`."""
         prefix, _, details = question.partition(b"\0")
         kind = prefix.decode()
         if self.lines is not None and kind.startswith("lines."):

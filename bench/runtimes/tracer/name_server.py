@@ -1,4 +1,4 @@
-"""The name server of containers, at the address of Docker's (RFC 1035). It knows only the names of the run."""
+"""A DNS server (RFC 1035) for containers, at Docker's resolver address. It resolves only the run's names."""
 
 import socket
 import struct
@@ -8,26 +8,26 @@ from typing import Final
 
 PLACE: Final = socket.inet_aton("127.0.0.11"), (53).to_bytes(2)
 _HEADERS: Final = 28
-"""The bytes of the headers of IP and UDP."""
+"""The size in bytes of the IP and UDP headers."""
 _NAME: Final = 12
-"""The place of the name in a query."""
+"""The offset of the name in a query."""
 _ADDRESS: Final = struct.pack("!HH", 1, 1)
-"""The type A, in the class IN."""
+"""Record type A, class IN."""
 _FOUND, _NO_SUCH_NAME = 0x8180, 0x8183
 _LIFE: Final = 600
 
 
 class NameServer:
-    """`hosts` are pairs of a name and an address. `random` orders the addresses of replicas."""
+    """Resolves `hosts`, which are (name, address) pairs. `random` shuffles the addresses of replicas."""
 
     def __init__(self, hosts: Iterable[tuple[str, str]], random: Random) -> None:
         self.unknown: dict[str, str] = {}
-        """The last name that each node has asked for in vain."""
+        """The last name that each node failed to resolve."""
         self._hosts = [(name.lower(), socket.inet_aton(address)) for name, address in dict.fromkeys(hosts)]
         self._random = random
 
     def answer(self, node: str, packet: bytes) -> bytes:
-        """The packet of IP that answers this one. The kernel fills in its size and its checksum."""
+        """Return the response to a query as an IP packet. The kernel fills in its length and checksum."""
         reply = self._reply(node, packet[_HEADERS:])
         sender, receiver, own_port, port = struct.unpack_from("!4s4sHH", packet, 12)
         header = struct.pack("!B7xBB2x4s4s", 0x45, 64, socket.IPPROTO_UDP, receiver, sender)
@@ -46,9 +46,9 @@ class NameServer:
 
 
 def _name_in(query: bytes) -> tuple[str, int]:
-    """The name, and the place after it."""
-    labels, place = [], _NAME
-    while place < len(query) and (size := query[place]):
-        labels.append(query[place + 1 : place + 1 + size])
-        place += 1 + size
-    return b".".join(labels).decode(errors="replace").lower(), place + 1
+    """Return the queried name in lowercase, and the offset just past it."""
+    labels, offset = [], _NAME
+    while offset < len(query) and (size := query[offset]):
+        labels.append(query[offset + 1 : offset + 1 + size])
+        offset += 1 + size
+    return b".".join(labels).decode(errors="replace").lower(), offset + 1

@@ -1,10 +1,10 @@
-"""Leaves a real directory as a power cut may leave it.
+"""Puts a real directory into a state that a power failure could leave.
 
-1. The unsynced changes are undone, newest first. This gives the durable state, and the bytes of each write.
-2. Some of them are chosen to survive (surviving_writes.py).
-3. The changes that survive are made again.
+1. Undo the unsynced changes, newest first. This recovers the durable state and the bytes of each write.
+2. Choose which changes survive (surviving_writes.py).
+3. Reapply the surviving changes.
 
-Only the bytes and names that unsynced changes concern are touched, so the size of the files does not matter.
+Only the affected bytes and directory entries are touched, so the cost does not depend on file sizes.
 """
 
 import os
@@ -33,40 +33,41 @@ def cut_power(
     choose: Callable[[Unsynced], Survivors],
     now: int = 0,
 ) -> list[Loss]:
-    """Lose those changes that `choose` does not keep. The directory has the name of its server.
+    """Discard the changes that `choose` does not keep, and return the losses.
 
-    `removed` has each file that has lost a name, under the number of that change. No program may use the directory.
+    `directory` is named after its server, and must not be in use. `removed` holds a hard link to each unlinked file,
+    named by the number of the change that unlinked it.
     """
     root = directory.stat().st_ino
     changes = [_below_root(change, root) for change in changes]
-    seen = Tree()
-    seen.apply(Names(tuple(_entries(directory, ROOT))))
-    files = {inode: directory / path for path, inode in seen.walk() if inode not in seen.directories}
+    current = Tree()
+    current.apply(Names(tuple(_entries(directory, ROOT))))
+    files = {inode: directory / path for path, inode in current.walk() if inode not in current.directories}
     for change in changes:
         if isinstance(change, Relink) and _is_link(removed / str(change.number), change.before):
             files.setdefault(change.before, removed / str(change.number))
 
-    durable = _before_relinks(seen, [change for change in changes if isinstance(change, Relink)])
-    if durable is None:  # somebody has changed names unseen, so in doubt all is kept
+    durable = _before_relinks(current, [change for change in changes if isinstance(change, Relink)])
+    if durable is None:  # Directory entries changed without being recorded. Keep everything, to avoid a false alarm.
         return []
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
     written = {each.number: _undo(each, files[each.file]) for each in overwrites[::-1] if _can_edit(files, each.file)}
 
-    kept = choose(Unsynced(durable, changes, written, naming))
+    survivors = choose(Unsynced(durable, changes, written, naming))
     unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
-    failed = dict.fromkeys(_restore(unwritten, kept.writes, files), LostData("a sync of it had failed", ()))
-    for file, writes in groupby(kept.writes, lambda write: write.file):
+    failed = dict.fromkeys(_restore(unwritten, survivors.writes, files), LostData("a sync of it had failed", ()))
+    for file, writes in groupby(survivors.writes, lambda write: write.file):
         _redo(writes, files[file])
-    _arrange(directory, seen, kept.tree, files)
-    return [*losses(directory.name, seen, changes, kept._replace(lost={**kept.lost, **failed}), now)]
+    _arrange(directory, current, survivors.tree, files)
+    return [*losses(directory.name, current, changes, survivors._replace(lost={**survivors.lost, **failed}), now)]
 
 
-def _restore(unwritten: Sequence[UnwrittenPage], kept: Sequence[Write], files: dict[int, Path]) -> set[int]:
-    """Put back what the disk has of pages whose sync has failed. Returns the files that change by this.
+def _restore(unwritten: Sequence[UnwrittenPage], surviving_writes: Sequence[Write], files: dict[int, Path]) -> set[int]:
+    """Revert the pages whose sync failed to their on-disk content. Return the inodes of the files that changed.
 
-    A sector that a later write has brought to the disk has all that the cache had.
+    Sectors with a surviving later write are skipped, because that write flushed the whole cached sector.
     """
-    rewritten = {(write.file, write.start // SECTOR) for write in kept if write.data}
+    rewritten = {(write.file, write.start // SECTOR) for write in surviving_writes if write.data}
     changed = set()
     for page in unwritten:
         with files[page.file].open("r+b", buffering=0) as file:
@@ -80,14 +81,14 @@ def _restore(unwritten: Sequence[UnwrittenPage], kept: Sequence[Write], files: d
 
 
 def _below_root(change: Change, root: int) -> Change:
-    """The change, with the number that a `Tree` has for its root in place of the root's inode."""
+    """Return the change with the root directory's inode replaced by `ROOT`, as a `Tree` expects."""
     if isinstance(change, Relink) and change.directory == root:
         return replace(change, directory=ROOT)
     return replace(change, inode=ROOT) if isinstance(change, Sync) and change.inode == root else change
 
 
 def _entries(path: Path, directory: int) -> Iterator[Entry]:
-    """All names below a real directory. Symbolic links count as files. Sockets and pipes are left out."""
+    """Yield a real directory's entries recursively. Symbolic links count as files; sockets and pipes are skipped."""
     for child in sorted(os.scandir(path), key=lambda child: child.name):
         inode = child.stat(follow_symlinks=False).st_ino
         if child.is_dir(follow_symlinks=False):
@@ -105,10 +106,10 @@ def _can_edit(files: dict[int, Path], file: int) -> bool:
     return file in files and os.access(files[file], os.R_OK | os.W_OK)
 
 
-def _before_relinks(seen: Tree, relinks: Sequence[Relink]) -> Tree | None:
-    """The tree before these changes. None if they cannot have led to the tree that is seen."""
+def _before_relinks(current: Tree, relinks: Sequence[Relink]) -> Tree | None:
+    """Return the tree as it was before `relinks`, or None if they are inconsistent with the current tree."""
     tree = Tree()
-    tree.apply(Names(tuple(seen.entries())))
+    tree.apply(Names(tuple(current.entries())))
     for relink in reversed(relinks):
         if relink.directory not in tree.directories or tree.find(relink.directory, relink.name) != relink.after:
             return None
@@ -118,7 +119,7 @@ def _before_relinks(seen: Tree, relinks: Sequence[Relink]) -> Tree | None:
 
 
 def _undo(overwrite: Overwrite, path: Path) -> Write:
-    """Take back the last write to a file. Returns what makes it again."""
+    """Undo the latest write to a file, and return the `Write` that reapplies it."""
     with path.open("r+b") as file:
         size = file.seek(0, os.SEEK_END)
         start = min(overwrite.start, size)  # the kernel may have refused the call
@@ -132,7 +133,7 @@ def _undo(overwrite: Overwrite, path: Path) -> Write:
 
 
 def _redo(writes: Iterable[Write], path: Path) -> None:
-    """The same as `Write.apply`, for a real file."""
+    """Apply writes to a real file, like `Write.apply`."""
     with path.open("r+b") as file:
         for write in writes:
             end = max(file.seek(0, os.SEEK_END), write.start + len(write.data))
@@ -141,42 +142,42 @@ def _redo(writes: Iterable[Write], path: Path) -> None:
             file.truncate(min(end, write.size))
 
 
-def _arrange(root: Path, seen: Tree, wanted: Tree, files: dict[int, Path]) -> None:
-    """Change the names below `root`, which are as `seen` has them, to those of another tree.
+def _arrange(root: Path, current: Tree, target: Tree, files: dict[int, Path]) -> None:
+    """Change the directory entries under `root` from the `current` tree to the `target` tree.
 
-    Files and directories keep their inodes, and so their modes and owners. They wait in a spare folder meanwhile.
+    Files and directories pass through a temporary folder, so that they keep their inodes, modes and owners.
     """
-    wrong, missing = [*_differences(seen, wanted)], [*_differences(wanted, seen)]
+    extra, missing = [*_differences(current, target)], [*_differences(target, current)]
     with TemporaryDirectory(dir=root.parent) as folder:
         spare = Path(folder)
         for inode in {inode for _, inode in missing if inode in files}:
             os.link(files[inode], spare / str(inode), follow_symlinks=False)
-        for path, inode in reversed(wrong):
-            if inode in seen.directories:
+        for path, inode in reversed(extra):
+            if inode in current.directories:
                 (root / path).rename(spare / str(inode))
             else:
                 (root / path).unlink()
         for path, inode in missing:
-            _put_back(root / path, spare / str(inode), is_directory=inode in wanted.directories)
+            _put_back(root / path, spare / str(inode), is_directory=inode in target.directories)
 
 
 def _differences(tree: Tree, other: Tree) -> Iterator[tuple[str, int]]:
-    """The paths and inodes of the entries that the other tree lacks, a directory before what is in it."""
+    """Yield the path and inode of each entry that `other` lacks, directories before their contents."""
     paths = {"": ROOT} | dict(tree.walk())
     for path, inode in tree.walk():
-        above, _, name = path.rpartition("/")
-        if other.find(paths[above], name) != inode:
+        parent, _, name = path.rpartition("/")
+        if other.find(paths[parent], name) != inode:
             yield path, inode
 
 
-def _put_back(path: Path, kept: Path, *, is_directory: bool) -> None:
+def _put_back(path: Path, saved: Path, *, is_directory: bool) -> None:
     path.unlink(missing_ok=True)  # a socket or a pipe may have taken the name
     if not is_directory:
-        os.link(kept, path, follow_symlinks=False)
-    elif kept.exists():
-        kept.rename(path)
+        os.link(saved, path, follow_symlinks=False)
+    elif saved.exists():
+        saved.rename(path)
     else:  # it was removed
-        above = path.parent.stat()
+        parent_stat = path.parent.stat()
         path.mkdir()
         shutil.copymode(path.parent, path)
-        os.chown(path, above.st_uid, above.st_gid)
+        os.chown(path, parent_stat.st_uid, parent_stat.st_gid)

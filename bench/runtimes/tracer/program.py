@@ -1,4 +1,4 @@
-"""The program of the tracer's process. It loads the native module by its path, because the package is slow to load."""
+"""The tracer process's entry point. It loads the native module by path, because importing the package is slow."""
 
 import sys
 from importlib.machinery import ExtensionFileLoader, ModuleSpec

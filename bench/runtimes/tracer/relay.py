@@ -1,4 +1,4 @@
-"""The network between traced programs. It takes their connections and datagrams from the tracer, and carries them."""
+"""The simulated network, which routes the connections and datagrams that the tracer hands over."""
 
 import hashlib
 import os
@@ -43,9 +43,9 @@ class _Handover(NamedTuple):
 
 
 class Relay:
-    """The network of the nodes with these addresses. `machines` run the programs of the nodes, and may be added later.
+    """The network between the nodes in `addresses`. Entries may be added to `machines` later.
 
-    With `trace` it keeps the data that nodes send to each other. A `capture` gets all packets that arrive.
+    With `trace`, it records the data sent between nodes. A `capture` receives every packet that arrives.
     """
 
     def __init__(
@@ -79,9 +79,9 @@ class Relay:
         self.outside: dict[str, str] = {}
         """The first address outside the run that each node has tried to connect to."""
         self.backs_off = False
-        """Whether TCP goes on only at its next attempt after a long cut. Otherwise that comes at once."""
+        """Whether TCP resumes only at its next retransmission after a long partition, instead of immediately."""
         self.resent = 0
-        """The time at which the last backoff so far ends."""
+        """The end time of the latest retransmission backoff."""
         self.interceptor: Interceptor | None = None
         """It must be set before the first connection."""
         self.name_server: NameServer | None = None
@@ -99,23 +99,23 @@ class Relay:
 
     @property
     def undelivered(self) -> list[Transfer]:
-        """The data that was lost, or that a fault still keeps back."""
+        """The data that was lost, or is still held by a fault."""
         if not self._trace:
             return []
         waiting = ((src, dst, packet) for (src, dst), wire in self._wires.items() for packet in wire.kept)
         return self._traffic.undelivered(waiting)
 
     def route_localhost(self, port: int, node: str) -> None:
-        """Let `localhost:port` lead to this node from all nodes, over their wires."""
+        """Route `localhost:port` on every node to this node, over the simulated network."""
         self._localhost_owners[port.to_bytes(2)] = node
         self._tracer.route_localhost(port, socket.inet_ntoa(self._addresses[node]))
 
     def collect(self, machine: Machine) -> None:
-        """Notice the sockets that have closed, after a machine was killed."""
+        """Detect the sockets that closed when a machine was killed."""
         self._loop.collect(machine.number, self._timers.now)
 
     def dial(self, machine: int, host: str, place: tuple[str, int], near: int) -> int:
-        """Connect for an inline machine at the address `host`. Takes the descriptor `near`, and returns its end."""
+        """Connect an inline machine from `host` to `place`. Take over descriptor `near`, and return its end number."""
         self._tracer.dial(host, *place)
         message, (far,), _, _ = socket.recv_fds(self._dialled, _HANDOVER.size, 1)
         handover = _Handover(*_HANDOVER.unpack(message))
@@ -154,7 +154,7 @@ class Relay:
                 wire.set_power(False)
 
     def restore_power(self, node: str) -> None:
-        """Let the node answer again, if it has no power. It knows none of its earlier connections."""
+        """Make a powered-off node reachable again. It has no state for its earlier connections."""
         if node in self._without_power:
             self._without_power.remove(node)
             for (_, dst), wire in self._wires.items():
@@ -195,38 +195,38 @@ class Relay:
             self._loop.set_options(self._dialled.recv(handover.size, socket.MSG_WAITALL))
 
     def _nodes_of(self, handover: _Handover) -> tuple[str, str]:
-        """The sender and the receiver. The receiver is "" if its address is outside the run."""
+        """Return the sending and receiving nodes. The receiver is "" if its address is outside the run."""
         src = self._names[handover.host]
         if handover.address[0] == _LOOPBACK:
             return src, self._localhost_owners.get(handover.port, src)
         return src, self._names.get(handover.address, "")
 
     def _connect(self, handover: _Handover, descriptors: list[int], machine: int, sent: int) -> None:
-        """An address outside the run has no listeners, so a connection to it is refused."""
+        """Register a connection and start its handshake. Connections to addresses outside the run are refused."""
         src, dst = self._nodes_of(handover)
         near, far = handover.end, handover.end + 1
-        own, called = int.from_bytes(handover.own_port), int.from_bytes(handover.port)
-        self.contacts.tried(src, Route(machine, dst, socket.inet_ntoa(handover.address), called))
+        src_port, dst_port = int.from_bytes(handover.own_port), int.from_bytes(handover.port)
+        self.contacts.tried(src, Route(machine, dst, socket.inet_ntoa(handover.address), dst_port))
         if not dst:
-            self.outside.setdefault(src, f"{socket.inet_ntoa(handover.address)}:{called}")
+            self.outside.setdefault(src, f"{socket.inet_ntoa(handover.address)}:{dst_port}")
         if self._trace and src != dst:
-            self._traffic.connect((near, far), src, called)
+            self._traffic.connect((near, far), src, dst_port)
         if self.interceptor is not None and handover.address[0] != _LOOPBACK:
-            self.interceptor.connect((near, far), src, dst, machine, called)
+            self.interceptor.connect((near, far), src, dst, machine, dst_port)
         if self._capture is not None:
             source = handover.host if handover.address[0] != _LOOPBACK else socket.inet_aton("127.0.0.1")
-            self._capture.connect((near, source, own), (far, handover.address, called))
+            self._capture.connect((near, source, src_port), (far, handover.address, dst_port))
         host, far_host = int.from_bytes(handover.host), int.from_bytes(self._addresses.get(dst, b""))
         listener = self._machines[dst].number if dst in self._machines else None
         self._loop.dial(
-            (near, host, own, descriptors[0], self._wire(src, dst).number, machine),
-            (far, far_host, called, descriptors[1], self._wire(dst, src).number, listener),
+            (near, host, src_port, descriptors[0], self._wire(src, dst).number, machine),
+            (far, far_host, dst_port, descriptors[1], self._wire(dst, src).number, listener),
             handover.size,
             sent,
         )
 
     def _post(self, handover: _Handover, packet: bytes, machine: int, sent: int) -> None:
-        """Deliver a datagram when it is due. If no socket takes it, an error of ICMP goes back."""
+        """Schedule a datagram's delivery. If no socket accepts it, send back an ICMP error."""
         src, dst = self._nodes_of(handover)
         self._senders[handover.host, handover.own_port] = machine
         route = Route(machine, dst, socket.inet_ntoa(handover.address), int.from_bytes(handover.port))
@@ -247,10 +247,10 @@ class Relay:
                 error = port_unreachable(packet)
                 self._wire(dst, src).post(error, self._timers.now, partial(report, error))
 
-        def report(answer: bytes) -> None:
+        def report(response: bytes) -> None:
             if self._capture is not None:
-                self._capture.datagram(answer)
-            self._tracer.deliver(handover.host, answer)
+                self._capture.datagram(response)
+            self._tracer.deliver(handover.host, response)
             self._loop.wake(machine)
 
         if self.name_server is not None and (handover.address, handover.port) == PLACE:

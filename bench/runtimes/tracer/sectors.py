@@ -1,16 +1,15 @@
 """Decides which sectors of a file's unsynced writes survive a power failure.
 
-The writes are split into pieces, each within one sector. The pieces that survive follow three rules of real disks:
+Writes are split into *pieces* (`SectorChange`), each within one sector. Survivors obey three rules of real disks:
 
-1. A sector is written whole, from the page cache. So a piece brings with it the earlier pieces of its sector.
-2. The size of a file goes through its changes in their order, and covers only bytes that were written.
-   With `holes`, it may cover bytes that were not, and these are zeros.
-   Without, it may do so only at the file's end (`with_zeros`).
-3. A piece needs its place in the file. It is lost with an earlier append or truncation that has changed this place.
-   Only the block in which a truncation ends is written in place all the same (`in_cut_block`).
+1. A sector is written whole, from the page cache. If a piece survives, so do the earlier pieces in its sector.
+2. Size changes persist in order, and the size covers only written bytes. With `holes`, it may also cover unwritten
+   bytes, which read as zeros. Without `holes`, zeros can appear only at the end of the file (`with_zeros`).
+3. A piece is lost if an earlier append or truncation that affected its offset is lost. The exception is the block in
+   which a truncation ends, which is written in place regardless (`in_cut_block`).
 
-For example, a file of 1,024 bytes is overwritten with 2,048. Then each of its two old sectors may be old or new, and
-it may have none of the two further sectors, the first, or both.
+For example, suppose that a 1,024-byte file is overwritten with 2,048 bytes. Each of its two existing sectors may be old
+or new, and it may have neither of the appended sectors, only the first, or both.
 """
 
 import sys
@@ -28,10 +27,10 @@ PAGE: Final = 4096
 ANY_SIZE: Final = sys.maxsize
 """The size in a `Write` that truncates nothing."""
 GRAINS: Final = (SECTOR, PAGE, ANY_SIZE)
-"""The parts of a write that survive or are lost together. With sectors alone, a long write would never stay whole."""
+"""The sizes of the units that survive or are lost together. With sectors alone, no long write would survive whole."""
 DRAWS: Final = 64
 NEW_BLOCKS: Final = 1 / 4
-"""The share of the zeros after an append that may reach into new blocks."""
+"""The probability that the zeros left by a lost append may extend into new blocks."""
 
 
 class SectorChange(NamedTuple):
@@ -51,7 +50,7 @@ class SectorChange(NamedTuple):
 
 
 def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Iterator[SectorChange]:
-    """The pieces of a call that change something, in their order. `write` is what the call has done."""
+    """Split a call into pieces, in order, skipping pieces that change nothing. `write` is the call's effect."""
     change, size = overwrite.number, overwrite.size_before
     if write.size != size and (holes or not write.data):
         yield SectorChange(change, Write(write.file, write.size, b"", write.size), resizes=True)
@@ -69,26 +68,28 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
 def some_of(
     files: Sequence[tuple[int, Sequence[SectorChange]]], random: Random, *, or_all: bool = False
 ) -> list[SectorChange]:
-    """The pieces that survive, given the durable size and the pieces of each file.
+    """Randomly choose the surviving pieces, given each file's durable size and pieces.
 
-    These are some but not all, because recovery has the most to do then. If that is not possible, they are none.
-    With `or_all` they may be all, because something else is lost.
+    Keep some but not all, which is the hardest case for recovery. If `DRAWS` attempts fail, keep none. `or_all` allows
+    keeping all pieces, for when something else is already lost.
     """
     total = sum(len(pieces) for _, pieces in files)
     for _ in range(DRAWS):
         grain = random.choice(GRAINS)
-        kept = [piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))]
-        if 0 < len(kept) < total + or_all:
-            return kept
+        survivors = [
+            piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))
+        ]
+        if 0 < len(survivors) < total + or_all:
+            return survivors
     return []
 
 
 def with_zeros(size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorChange], random: Random) -> range:
-    """The places of the zeros that may follow the surviving pieces of a file with this durable size.
+    """Choose the offsets of the zeros that follow the surviving pieces of a file with this durable size.
 
-    If an append begins in a block that the file has already, ext4 puts the new size into its journal at once, and
-    writes the data later. So `old` and an unsynced `+more` can leave `old` and five zeros. For a new block it
-    does so only while the data is on its way to the disk, which is much rarer.
+    If an append starts in an existing block, ext4 journals the new size immediately and writes the data later. So `old`
+    followed by an unsynced `+more` can leave `old` and five zeros. For a new block, this happens only during
+    write-back, which is much rarer.
     """
     start, lost = _lost_sizes(size, pieces, kept)
     reach = ANY_SIZE if random.random() < NEW_BLOCKS else start + -start % PAGE
@@ -100,9 +101,9 @@ def with_zeros(size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorC
 def in_cut_block(
     size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorChange], random: Random
 ) -> list[Write]:
-    """The writes that may reach the block in which a lost truncation ends: its zeros, and then some later data.
+    """Choose the writes that reach the block in which a lost truncation ends: its zeros, then some later data.
 
-    So on XFS, `abcdef` that is cut to `ab` and gets an `X` can be `abX` and three zeros.
+    For example, on XFS, truncating `abcdef` to `ab` and appending `X` can leave `abX` and three zeros.
     """
     size, lost = _lost_sizes(size, pieces, kept)
     if not lost or lost[0].end >= size:
@@ -120,15 +121,15 @@ def in_cut_block(
 
 
 def _lost_sizes(
-    size: int, pieces: Sequence[SectorChange], kept: Sequence[SectorChange]
+    size: int, pieces: Sequence[SectorChange], survivors: Sequence[SectorChange]
 ) -> tuple[int, list[SectorChange]]:
-    """The size that a file has with the surviving pieces, and the changes of it that are lost."""
-    resized = [piece for piece in kept if piece.resizes]
+    """Return the file's size after the surviving pieces, and the size changes that were lost."""
+    resized = [piece for piece in survivors if piece.resizes]
     return resized[-1].end if resized else size, [piece for piece in pieces if piece.resizes][len(resized) :]
 
 
 def _chosen(pieces: Sequence[SectorChange], grain: int, random: Random) -> list[bool]:
-    """For each piece, whether it should survive: half of the overwrites, and the sizes up to some point."""
+    """Return a survival flag per piece, selecting about half of the overwrites and a prefix of the size changes."""
     parts = [(piece.change, piece.write.start // grain, piece.resizes) for piece in pieces]
     sizes = [part for part in dict.fromkeys(parts) if part[2]]
     chosen = {*sizes[: random.randint(0, len(sizes))]}
@@ -137,18 +138,18 @@ def _chosen(pieces: Sequence[SectorChange], grain: int, random: Random) -> list[
 
 
 def _possible(size: int, pieces: Sequence[SectorChange], chosen: Sequence[bool]) -> list[SectorChange]:
-    """The chosen pieces of a file with this durable size, with more or fewer as the rules 1 and 3 demand."""
-    placed: list[tuple[SectorChange, bool]] = []
-    reach = ANY_SIZE  # beyond it, the file on the disk has lost a change of its size
+    """Return the chosen pieces of a file with this durable size, adjusted to satisfy rules 1 and 3."""
+    eligible: list[tuple[SectorChange, bool]] = []
+    reach = ANY_SIZE  # The lowest offset affected by a lost size change.
     for piece, is_chosen in zip(pieces, chosen, strict=True):
         write, end = piece.write, piece.end
         if piece.resizes and is_chosen:
             size = end
-            placed.append((piece, True))
+            eligible.append((piece, True))
         elif piece.resizes:
             reach = min(reach, size if end >= size else end - end % SECTOR)
         elif write.start < reach:
             inside = write._replace(data=write.data[: reach - write.start])
-            placed.append((piece._replace(write=inside), is_chosen))
-    last = {piece.sector: place for place, (piece, is_chosen) in enumerate(placed) if is_chosen and piece.write.data}
-    return [piece for place, (piece, _) in enumerate(placed) if piece.resizes or place <= last.get(piece.sector, -1)]
+            eligible.append((piece._replace(write=inside), is_chosen))
+    last = {piece.sector: index for index, (piece, is_chosen) in enumerate(eligible) if is_chosen and piece.write.data}
+    return [piece for index, (piece, _) in enumerate(eligible) if piece.resizes or index <= last.get(piece.sector, -1)]

@@ -1,4 +1,4 @@
-"""Finds out whether this machine can run the tracer, and with which isolation, by running a small program in it."""
+"""Checks whether this machine can run the tracer, and with which isolation, by tracing a small program."""
 
 import tempfile
 from contextlib import closing
@@ -16,7 +16,7 @@ _LINE: Final = b"traced\n"
 
 
 def obstacle() -> str:
-    """The reason why this machine cannot run the tracer, as a clause; "" if it can."""
+    """Return why this machine cannot run the tracer, as a clause; "" if it can."""
     return obstacle_to(best_isolation())
 
 
@@ -27,7 +27,7 @@ def best_isolation() -> Isolation:
 
 
 def isolation_note() -> str:
-    """Return a note on what is weaker if runs do without namespaces here; otherwise ""."""
+    """Describe the limitations if runs here are simulated without namespaces; otherwise return ""."""
     if best_isolation() == "namespaces" or obstacle():
         return ""
     note = "simulating without Linux namespaces: no UDP or Compose"

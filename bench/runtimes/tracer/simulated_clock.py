@@ -13,17 +13,17 @@ from splitbrain.support.units import SECOND
 from .simulation import Simulation
 
 UPTIME: Final = 1000 * SECOND
-"""What the monotonic clock of traced programs shows at time 0."""
+"""The value of traced programs' monotonic clock at simulation time 0."""
 
 
 class SimulatedClock:
-    """A `RunClock` in virtual time. The simulation goes on while the main thread waits."""
+    """A `RunClock` in virtual time. The simulation advances while the main thread waits."""
 
     def __init__(self, simulation: Simulation) -> None:
         self.origin = UPTIME
         self._simulation = simulation
         self._tasks: dict[int | None, _Task] = {}
-        """By the identifiers of their threads."""
+        """The spawned tasks, keyed by thread id."""
         self._now = simulation.loop.now
 
     @property
@@ -38,7 +38,10 @@ class SimulatedClock:
         self.wait(seconds, lambda: False)
 
     def sleep_until(self, seconds: float, is_due: Callable[[], bool]) -> None:
-        """Only for a spawned thread. The main thread asks `is_due`, which spares two switches each time."""
+        """Suspend a spawned thread until `is_due`, polling every `seconds`.
+
+        The main thread does the polling, which saves two thread switches each time.
+        """
         task, timers, delay = self._tasks[threading.get_ident()], self._simulation.timers, round(seconds * SECOND)
 
         def look() -> None:
@@ -57,9 +60,9 @@ class SimulatedClock:
         return lambda: not task.is_over
 
     def wait(self, seconds: float | None, done: Callable[[], object]) -> None:
-        """Wait until `done`, for so long at most. A spawned thread asks `done` again only after its `alarm`.
+        """Wait until `done`, for at most `seconds`. A spawned thread wakes early only when its `alarm` is called.
 
-        The main thread asks it after each `Loop.step`, so slices that Python is not told of cannot end the wait.
+        The main thread checks `done` after each `Loop.step`, so slices not reported to Python cannot end the wait.
         """
         simulation = self._simulation
         delay = None if seconds is None else round(seconds * SECOND)
@@ -74,7 +77,7 @@ class SimulatedClock:
             task.suspend()
 
     def alarm(self) -> Callable[[], None]:
-        """A function that ends the next `wait` of this thread. The main thread needs none."""
+        """Return a function that ends this thread's next `wait`. For the main thread, it does nothing."""
         task = self._tasks.get(threading.get_ident())
         return (lambda: None) if task is None else partial(task.resume, task.turn)
 
@@ -98,7 +101,7 @@ class _Task:
         self.thread.start()
 
     def resume(self, turn: int) -> None:
-        """Let it run, if it is still in that wait. Raises the error with which it ends."""
+        """Run the thread if it is still in wait number `turn`. If it fails, re-raise its exception."""
         if turn == self.turn and not self.is_over:
             self.turn += 1
             with suppress(OSError):  # see cpu_affinity.py

@@ -32,33 +32,33 @@ if TYPE_CHECKING:
     from .suspension.callbacks import StallQuestions
 
 WORKSPACE: Final = Path("/sys/nodes")
-"""The name by which traced programs know the workspace."""
+"""The path at which traced programs see the workspace."""
 EARLIEST: Final = 1_900_000_000
 """Without a date, wall clocks begin within a year after this second, which is in March 2030."""
 YEAR: Final = 365 * 86_400
 SPREAD: Final = 1000
-"""With a date, they begin within so many seconds after its midnight."""
+"""With a date, wall clocks start within this many seconds after midnight."""
 NAMED: Final = 3
 """The number of files that a warning names."""
 MOST_KEPT, ALWAYS_KEPT = 64 << 20, 256
-"""A run keeps so many bytes of its transfers, and of its writes, for the report, and from then on so many of each."""
+"""The report's byte limit for transfers, and separately for writes; and the bytes kept per item beyond that limit."""
 _TODAY: Final = CompatFlags()
 OVERLOADED: Final = "overloaded"
-"""The remark with which the native tracer reports a storm."""
+"""The remark with which the native tracer reports an overload, such as a retry storm."""
 _UNREPEATABLE: Final = re.compile(r".*(was interrupted by force|which is outside the run)")
-"""The remarks of _native/watchdog.hpp and _native/outside.hpp, without their conclusions."""
+"""Matches the nondeterminism remarks of _native/watchdog.hpp and _native/outside.hpp, without their conclusions."""
 
 
 def require_tracer() -> None:
-    """Raises UsageError if this machine cannot run the tracer."""
+    """Raise UsageError if this machine cannot run the tracer, or a quota setting is invalid."""
     quotas(os.environ)
     if reason := obstacle():
-        ways = "; or ".join(filter(None, (remedy(reason), "use --mode real")))
-        raise UsageError(f"programs cannot be simulated here, because {reason}: {ways}")
+        remedies = "; or ".join(filter(None, (remedy(reason), "use --mode real")))
+        raise UsageError(f"programs cannot be simulated here, because {reason}: {remedies}")
 
 
 def with_subjects(machines: Mapping[str, Iterable[str]]) -> list[str]:
-    """Sentences such as `n1 and n2 each called mq_open`, given the machines of each predicate."""
+    """Build sentences such as `n1 and n2 each called mq_open` from a mapping of phrases to machine names."""
     sentences = []
     for predicate, names in machines.items():
         *others, last = sorted(names)
@@ -67,7 +67,7 @@ def with_subjects(machines: Mapping[str, Iterable[str]]) -> list[str]:
 
 
 class VirtualTimers:
-    """The lever `Time` in the loop of a tracer."""
+    """Implements the `Time` fault primitive on the tracer's event loop."""
 
     def __init__(self, tracer: Tracer) -> None:
         self._loop = tracer.loop
@@ -81,30 +81,30 @@ class VirtualTimers:
         self._loop.plan(delay, function, arguments)
 
     def standstill(self) -> AbstractContextManager[None]:
-        """Do nothing, because programs run only between two calls."""
+        """Do nothing, because programs never run during a callback."""
         return nullcontext()
 
 
 class Simulation:
-    """Time jumps from one event to the next. Times are nanoseconds."""
+    """A discrete-event simulation of traced machines. Times are in nanoseconds."""
 
     stalls: "StallQuestions"
-    """Is set before the tracer asks at stall points."""
+    """Set before the tracer starts querying at suspension points."""
 
     def __init__(self, workspace: Path, seed: int, date: str = SEEDED, rules: CompatFlags = _TODAY) -> None:
         self.workspace = workspace
         self.seed = seed
         self.is_former = not rules.has_faithful_machine
         self.epoch = _first_second(seed, date) * SECOND
-        """The time that wall clocks show at time 0, since 1970."""
+        """The wall clock time at simulation time 0, since the Unix epoch."""
         self.names: list[str] = []
-        """The names of the machines. The places are the numbers by which the tracer knows them."""
+        """The machine names, indexed by the tracer's node numbers."""
         self.forced = False
-        """Whether a thread was interrupted at a moment that real time chose."""
+        """Whether a thread was interrupted at a point that depended on real time."""
         self.fire: Callable[[TriggerEvent, str, Named], object] = lambda moment, type_, machine: None
-        """Tells the injector that a machine is at a moment of its disk (`Slice.moment`). The world sets it."""
+        """Notifies the injector of a machine's disk event (`Slice.moment`). Set by the runtime."""
         self.at_point: Callable[[str, Point], bool] = lambda machine, point: False
-        """Asks the injector whether a fault begins at the point to which a machine has come. The world sets it."""
+        """Asks the injector whether a fault starts at the crash point that a machine reached. Set by the runtime."""
         self.machines: dict[str, Machine] = {}
         self._is_overloaded = False
         self._asked: set[str] = set()
@@ -113,7 +113,7 @@ class Simulation:
         self.mapped: set[str] = set()
         """The files that kept their writes in a power failure only because the tracer cannot see writes to memory."""
         self.advice: defaultdict[str, set[str]] = defaultdict(set)
-        """Further warnings without their subjects, each with its machines."""
+        """Additional warnings: each phrase maps to the machines that it applies to."""
         self._remarks: defaultdict[str, set[str]] = defaultdict(set)
         self._room = {"transfer": MOST_KEPT, "write": MOST_KEPT}
         self._log = TracerFiles()
@@ -140,36 +140,36 @@ class Simulation:
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences about the things that were not simulated. Each names the machines that did it."""
+        """Warnings about behavior that was not simulated, each naming the machines involved."""
         return with_subjects(self._remarks)
 
     @property
     def warnings(self) -> list[str]:
-        """The remarks, the advice, and a sentence on the files that no power failure could test."""
-        said = [*self.remarks, *with_subjects(self.advice)]
+        """The remarks, the advice, and a warning about mapped files that power failures could not test."""
+        messages = [*self.remarks, *with_subjects(self.advice)]
         if not self.mapped:
-            return said
+            return messages
         files = ", ".join(sorted(self.mapped)[:NAMED]) + (", …" if len(self.mapped) > NAMED else "")
         untested = "memory-mapped files that are too large or too numerous to track never lose data"
-        return [*said, f"{untested}, so a missing sync goes undetected in: {files}"]
+        return [*messages, f"{untested}, so a missing sync goes undetected in: {files}"]
 
     def skip(self, name: str, time: int) -> None:
-        """See the lever `Simulator`."""
+        """Implement `Simulator.skip`."""
         self.machines[name].skip(time)
 
     def lose_all(self, name: str) -> None:
-        """See the lever `Simulator`."""
+        """Make the machine's next power failure lose all unsynced data."""
         self.losing_all.add(name)
 
     def ask_at(self, kind: str) -> None:
-        """See the lever `Simulator`."""
+        """Make the tracer query the bench at each point of this kind."""
         if kind not in self._asked:
             self._asked.add(kind)
             self.tracer.ask_at(kind)
 
     def ask_at_stall_points(self, decide: Callable[[str, SuspensionPoint, int], SuspensionDecision]) -> None:
-        """See the lever `Simulator`."""
-        from .suspension.callbacks import StallQuestions  # Most runs do without its libraries.
+        """Make the tracer consult `decide` at suspension points."""
+        from .suspension.callbacks import StallQuestions  # Most runs do not need its dependencies.
 
         self.stalls = StallQuestions(decide, self.locate, lambda server, warning: self.advice[warning].add(server))
         self.ask_at(STALL)
@@ -179,16 +179,16 @@ class Simulation:
         return self.workspace / path.relative_to(WORKSPACE) if path.is_relative_to(WORKSPACE) else path
 
     def end_stall(self, name: str, unit: int) -> None:
-        """See the lever `Simulator`."""
+        """End the thread suspension with fault id `unit`."""
         self.machines[name].end_stall(unit)
 
     def kept(self, kind: Literal["transfer", "write"], data: bytes) -> bytes:
-        """As much of a transfer or a write as the run keeps for its report."""
+        """Charge `data` to the report's size limit, and return the part to record."""
         self._room[kind] -= len(data)
         return data if self._room[kind] >= 0 else data[:ALWAYS_KEPT]
 
     def note(self, machine: str, done: Slice) -> None:
-        """Remember what the tracer could not simulate in a slice. Raises WorldError after a storm."""
+        """Record a slice's remarks and forced interruptions. Raise OverloadError at the first overload."""
         if OVERLOADED in done.remarks:
             self._end_storm(machine)
         self.forced |= done.forced
@@ -202,8 +202,8 @@ class Simulation:
             self._log = TracerFiles.take(self.workspace)
 
     def calls(self, origin: int = 0) -> bytes:
-        """The packed log of calls, after `close`. Its times count from `origin`."""
-        causes = [found[0] for remark in self.remarks if (found := _UNREPEATABLE.match(remark))]
+        """Return the compressed call log, after `close`. Its times are relative to `origin`."""
+        causes = [match[0] for remark in self.remarks if (match := _UNREPEATABLE.match(remark))]
         if has_random_addresses():
             causes.append("memory addresses are random in this container, unless it has no seccomp profile")
         return self._log.packed(self.names, origin, causes)
@@ -217,7 +217,7 @@ class Simulation:
         return self._log.server_files()
 
     def _end_storm(self, machine: str) -> None:
-        """The error comes once, so that the world can still be closed."""
+        """Raise OverloadError, but only once, so that the runtime can still shut down."""
         if not self._is_overloaded:
             self._is_overloaded = True
             raise OverloadError(

@@ -1,6 +1,6 @@
-"""Draws which of a disk's unsynced changes survive a fault. It does no input or output.
+"""Randomly chooses which of a disk's unsynced changes survive a fault, without performing I/O.
 
-tests/bench/runtimes/tracer/test_real_file_systems.py compares the results with those of ext4, XFS and Btrfs.
+tests/bench/runtimes/tracer/test_real_file_systems.py compares the results with ext4, XFS and Btrfs.
 """
 
 from collections import defaultdict
@@ -21,17 +21,17 @@ from .changes import Change, Naming, Overwrite, Relink, Sync
 from .sectors import SectorChange, in_cut_block, pieces_of, some_of, with_zeros
 
 NO_DATA: Final = 4
-"""One in so many power failures keeps no unsynced data at all."""
+"""One in this many power failures loses all unsynced data."""
 ONLY_NAMES: Final = 4
-"""A `turn` in which all changes of names survive, and no unsynced data."""
+"""A `turn` that keeps all directory changes and loses all unsynced data."""
 HOLES: Final = 1 / 2
-"""The share of power failures in which sizes overtake data anywhere, on a disk that reorders."""
+"""On a reordering disk, the fraction of power failures in which sizes may persist before data, leaving holes."""
 ZEROS: Final = 1 / 2
-"""The share of files that get zeros from a lost append or truncation."""
+"""The fraction of files in which a lost append or truncation may leave zeros."""
 
 
 class LostData(NamedTuple):
-    """`what` has some words such as `torn: 3 of 40 sectors`, and `changes` are the numbers of the damaged writes."""
+    """A file's loss: a description such as `torn: 3 of 40 sectors`, and the numbers of the damaged writes."""
 
     what: str
     changes: Sequence[int]
@@ -41,12 +41,12 @@ class Survivors(NamedTuple):
     tree: Tree
     writes: Sequence[Write]
     lost: Mapping[int, LostData]
-    """By the inodes of the files."""
+    """Keyed by inode."""
 
 
 @dataclass(frozen=True)
 class Unsynced:
-    """The durable names of a disk, the changes that have followed, and the bytes of each write by its number."""
+    """A disk's durable directory tree, the later changes, and each write's data keyed by change number."""
 
     durable: Tree
     changes: Sequence[Change]
@@ -54,50 +54,52 @@ class Unsynced:
     naming: Naming
 
     def after_kill(self, family: Family, draw: Callable[..., float]) -> Survivors:
-        """Whole writes survive, by the model that the files of services follow too."""
+        """Keep or lose whole writes, using the same disk model as services."""
         log = _log_of(after_kill(self._model(self.written), family, draw))
-        kept, lost = {*log.writes}, defaultdict[int, list[int]](list)
+        survivors, lost = {*log.writes}, defaultdict[int, list[int]](list)
         for number, write in self.written.items():
-            if write not in kept:
+            if write not in survivors:
                 lost[write.file].append(number)
         return Survivors(log.tree, log.writes, {file: LostData("", numbers) for file, numbers in lost.items()})
 
     def after_power_failure(
         self, random: Random, turn: int, *, leaves_zeros: bool = True, is_former: bool = False
     ) -> Survivors:
-        """Names and data are drawn apart, because data does not go through a journal.
+        """Choose the surviving directory changes and sectors separately, because data bypasses the journal.
 
-        Successive values of `turn` lose changes in different ways, so that a few power failures try all.
-        `is_former` draws names and sectors as earlier releases did.
+        Successive values of `turn` select different loss patterns, so that a few power failures cover them all.
+        `is_former` reproduces the choices of earlier releases.
         """
         reorders = self.naming == Naming.FILE
         names = self._model({}, splits_moves=reorders and not is_former)
         count = (0, names.unsynced, random.randint(0, names.unsynced))[turn % 3]
-        kept_names = [place < count for place in range(names.unsynced)]
+        name_survives = [index < count for index in range(names.unsynced)]
         if reorders and not is_former:
-            random.shuffle(kept_names)
-        names.crash_keeping(kept_names)
+            random.shuffle(name_survives)
+        names.crash_keeping(name_survives)
 
         files = self._pieces(holes=reorders and random.random() < HOLES)
-        or_all = not all(kept_names) and not is_former
-        kept = [] if turn % NO_DATA == 0 else some_of([*files.values()], random, or_all=or_all)
-        kept_of = {file: [*own] for file, own in groupby(kept, lambda piece: piece.write.file)}
+        or_all = not all(name_survives) and not is_former
+        survivors = [] if turn % NO_DATA == 0 else some_of([*files.values()], random, or_all=or_all)
+        survivors_by_file = {
+            file: [*file_survivors] for file, file_survivors in groupby(survivors, lambda piece: piece.write.file)
+        }
         writes, lost = [], {}
         for file, (size, pieces) in files.items():
-            own = kept_of.get(file, [])
-            writes += [piece.write for piece in own]
+            file_survivors = survivors_by_file.get(file, [])
+            writes += [piece.write for piece in file_survivors]
             zeros = range(0)
             if random.random() < ZEROS and leaves_zeros:
-                writes += in_cut_block(size, pieces, own, random)
-                zeros = with_zeros(size, pieces, own, random)
+                writes += in_cut_block(size, pieces, file_survivors, random)
+                zeros = with_zeros(size, pieces, file_survivors, random)
             if zeros:
                 writes.append(Write(file, zeros.stop, b"", zeros.stop))
-            if own != pieces:
-                lost[file] = _lost_data(pieces, own, len(zeros))
+            if file_survivors != pieces:
+                lost[file] = _lost_data(pieces, file_survivors, len(zeros))
         return Survivors(_log_of(names).tree, writes, lost)
 
     def _pieces(self, *, holes: bool) -> dict[int, tuple[int, list[SectorChange]]]:
-        """The durable size and the pieces of each file."""
+        """Return each file's durable size and sector changes, keyed by inode."""
         files: dict[int, tuple[int, list[SectorChange]]] = {}
         for change in self.changes:
             if isinstance(change, Overwrite) and change.number in self.written:
@@ -106,15 +108,15 @@ class Unsynced:
         return files
 
     def _removed_files(self) -> set[int]:
-        """Btrfs takes a removed file out of its log, and so undoes what the file's syncs have done for names."""
+        """Return the inodes of unlinked files. Btrfs drops them from its log, undoing their syncs' effect on names."""
         relinks = [each for each in self.changes if isinstance(each, Relink)]
         renames = {each.number for each in relinks if each.after}
         return {each.before for each in relinks if each.number not in renames and not each.was_directory}
 
     def _model(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
-        """A disk of the model that has the durable names, and then the changes of names and these writes.
+        """Build a model disk from the durable tree, and apply the directory changes, the syncs and `written`.
 
-        With `splits_moves`, a file that moves to another directory may stay in the old one too, as on Btrfs.
+        With `splits_moves`, a file moved to another directory may also remain in the old one, as on Btrfs.
         """
         disk = Disk()
         log = _log_of(disk)
@@ -144,12 +146,12 @@ def _log_of(disk: Disk) -> FileLog:
     return FileLog(NodeStorage(disk, "", sync=lambda: None))
 
 
-def _lost_data(pieces: Sequence[SectorChange], kept: Sequence[SectorChange], zeros: int) -> LostData:
-    lost = {*pieces} - {*kept}
+def _lost_data(pieces: Sequence[SectorChange], survivors: Sequence[SectorChange], zeros: int) -> LostData:
+    lost = {*pieces} - {*survivors}
     sectors, lost_sectors = (len({piece.sector for piece in each if piece.write.data}) for each in (pieces, lost))
-    what = pluralize(sectors, "sector")
-    if kept:
-        what = f"torn: {lost_sectors:,} of {what}"
+    description = pluralize(sectors, "sector")
+    if survivors:
+        description = f"torn: {lost_sectors:,} of {description}"
     if zeros:
-        what += f"; {pluralize(zeros, 'zero')} at its end"
-    return LostData(what if lost_sectors else "its size", sorted({piece.change for piece in lost}))
+        description += f"; {pluralize(zeros, 'zero')} at its end"
+    return LostData(description if lost_sectors else "its size", sorted({piece.change for piece in lost}))

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ._native._tracer import Loop, Reply
 
 VERSION: Final = 6
-"""Raise it when a change gives a seed another run of the same program. A stored run then says why it may differ."""
+"""Increment this when a change alters the run for the same seed and program, so that replays can explain why."""
 LOOK: Final = 100
 """Nanoseconds that pass whenever a program reads the clock, so that no two of its timestamps are equal."""
 ENDING: Final = 5.0
@@ -50,7 +50,7 @@ MOMENTS: Final[Sequence[tuple[TriggerEvent, str] | None]] = (
     ("sync_done", ""),
     ("point", ""),
 )
-"""The moment and type of a `Trigger` for each `TriggerEvent` of _native/disk.hpp."""
+"""The `Trigger` event and type for each `Moment` in _native/disk.hpp."""
 
 
 class _Command(IntEnum):
@@ -78,23 +78,23 @@ class _Command(IntEnum):
 
 
 class Slice(msgspec.Struct, frozen=True, gc=False):
-    """The things that a node did until all its threads waited. Times are nanoseconds of the node's own clock."""
+    """The result of running a node until all its threads wait. Times are nanoseconds on the node's clock."""
 
     time: int
     """When the slice ended."""
     next: int | None
-    """When the node wants to go on; None if only input can wake it."""
+    """When the node next needs to run; None if only input can wake it."""
     output: bytes
     closed: bool
     """Whether its standard output has ended."""
     code: int | None
-    """The exit code of the first of its programs to end. One in the background ends with its last process."""
+    """The exit code of its first program to exit. A daemonized program exits with its last process."""
     forced: bool
-    """Whether a thread of the node has ever been interrupted at a moment that real time chose."""
+    """Whether any of its threads has ever been interrupted at a point that depended on real time."""
     remarks: Sequence[str]
-    """Sentences without a subject about things that were not simulated."""
+    """Warnings about behavior that was not simulated, as phrases that follow the node's name."""
     moment: tuple[TriggerEvent, str] | None = None
-    """The moment and type of a `Trigger`, if the slice has ended before a change of a file, or at a sync."""
+    """The `Trigger` event and type, if the slice ended before a file change, at a sync or at a crash point."""
     has_written: bool = False
     """Whether it has changed a file, such as its log."""
 
@@ -102,17 +102,25 @@ class Slice(msgspec.Struct, frozen=True, gc=False):
     def of(cls, reply: "Reply") -> "Slice":
         time, next_, status, moment, closed, forced, has_written, output, remarks = reply
         code = None if status < 0 else os.waitstatus_to_exitcode(status)
-        said = remarks.decode(errors="replace").splitlines() if remarks else ()
+        warnings = remarks.decode(errors="replace").splitlines() if remarks else ()
         return cls(
-            time, None if next_ == _NEVER else next_, output, closed, code, forced, said, MOMENTS[moment], has_written
+            time,
+            None if next_ == _NEVER else next_,
+            output,
+            closed,
+            code,
+            forced,
+            warnings,
+            MOMENTS[moment],
+            has_written,
         )
 
 
 class Tracer:
-    """A process that runs programs in virtual time. Nodes are known by numbers, and stand still between requests.
+    """A process that runs programs in virtual time. Nodes are numbered, and stay suspended between requests.
 
-    Programs see the directory `workspace` under one fixed name. They end with the tracer, and the tracer ends with this
-    process. Raises UsageError if there is no tracer for this platform. Requests raise WorldError if the tracer fails.
+    Programs see `workspace` at a fixed path. They exit with the tracer, and the tracer exits with this process. Raises
+    UsageError if there is no tracer for this platform. Requests raise WorldError if the tracer fails.
     """
 
     def __init__(
@@ -136,12 +144,12 @@ class Tracer:
         if self._translation_folder is not None:
             variables["SPLITBRAIN_TRANSLATION_FOLDER"] = str(self._translation_folder.path)
         self._failure = ""
-        self.dialled, its_end = socket.socketpair()
-        """Brings the connections and datagrams of programs (_native/handover.hpp). The requests go the other way."""
-        with its_end:
+        self.dialled, tracer_end = socket.socketpair()
+        """The socket that sends requests, and receives programs' connections and datagrams (_native/handover.hpp)."""
+        with tracer_end:
             self._process = subprocess.Popen(
                 command,
-                stdin=its_end.fileno(),
+                stdin=tracer_end.fileno(),
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
                 cwd=workspace,
@@ -164,17 +172,17 @@ class Tracer:
         aliases: Iterable[tuple[str, str]] = (),
         own_names: Iterable[tuple[str, str]] = (),
     ) -> None:
-        """Let programs with an address resolve these names, and no others. `aliases` are further (name, address).
+        """Set the only host names that networked programs can resolve.
 
-        So are `own_names`, by which their machines then call themselves. The `clients` have the real temporary folders,
-        and their processes may move to other hosts.
+        `aliases` and `own_names` are extra (name, address) pairs; `own_names` also become their machines' host names.
+        The `clients` use the real temporary folders, and their processes may move to other hosts.
         """
         named = (*own_names, *addresses.items(), *aliases)
         rows = [(name, address, "client" if name in clients else "server") for name, address in named]
         self._ask(_Command.NAME_HOSTS, data=_words(word for row in rows for word in row))
 
     def route_localhost(self, port: int, host: str) -> None:
-        """Let TCP connections to this port of any loopback reach the host with that address."""
+        """Route TCP connections to this loopback port, on any host, to the address `host`."""
         self._ask(_Command.ROUTE_LOCALHOST, data=_words((str(port), host)))
 
     def start(
@@ -189,11 +197,11 @@ class Tracer:
         variables: Mapping[str, str] | None = None,
         look: int = LOOK,
     ) -> None:
-        """Prepare a program of a node. `directory` is in the workspace, and standard error is added to `log`.
+        """Prepare one of a node's programs. `directory` is in the workspace, and standard error is appended to `log`.
 
-        `wall` is the time that the node's wall clock shows at time 0. `host` is an address in 198.18.0.0/15. With it,
-        the node may have several programs, their output goes to the log too, and their network is the bench's.
-        `variables` are added to the program's environment. `look` is how long it takes to read the clock.
+        `wall` is the node's wall clock time at time 0. `host` is an address in 198.18.0.0/15. If it is set, the node
+        may have several programs, their standard output also goes to the log, and they use the simulated network.
+        `variables` are added to the program's environment. `look` is the nanoseconds that a clock read takes.
         """
         variables = {**of_program(os.environ, command), **(variables or {})}
         command = located(command, variables)
@@ -202,20 +210,20 @@ class Tracer:
         self._ask(_Command.START, node, 0, wall, seed % (1 << 64), words)
 
     def advance(self, node: int, time: int, wall: int, data: bytes = b"") -> Slice:
-        """Add `data` to the node's standard input, and run it from `time` on, or from the end of its last slice."""
+        """Append `data` to the node's standard input, and run a slice from `time` or the end of its last slice."""
         return self._ask(_Command.ADVANCE, node, time, wall, 0, data)
 
     def kill(self, node: int) -> None:
-        """End all processes of a node that is up. Those of a tracer that has failed have ended with it."""
+        """Kill all processes of a running node. If the tracer has failed, they have already exited."""
         if not self._failure:
             self._ask(_Command.KILL, node)
 
     def terminate(self, node: int, number: int) -> None:
-        """Send a signal to the programs of a node, also to those in the background. They get it when the node runs."""
+        """Send a signal to a node's programs, including daemons. It is delivered when the node next runs."""
         self._ask(_Command.TERMINATE, node, data=b"%d" % number)
 
     def release(self, node: int) -> list[StoppedProcess]:
-        """Stop the processes of a node for good, so that a debugger can attach."""
+        """Permanently stop a node's processes, so that a debugger can attach."""
         threads: dict[int, dict[int, int]] = {}
         for line in self._ask(_Command.RELEASE, node).output.splitlines():
             process_id, thread_id, virtual_id = map(int, line.split())
@@ -228,31 +236,31 @@ class Tracer:
         return [StoppedProcess(ids[each], virtual_ids) for each, virtual_ids in threads.items() if each in ids]
 
     def listening(self, node: int) -> list[str]:
-        """Where a node that has an address accepts connections, such as "0.0.0.0:80" and "198.18.0.1:2379"."""
+        """Return a networked node's listening endpoints, such as "0.0.0.0:80" and "198.18.0.1:2379"."""
         return self._ask(_Command.LISTENING, node).output.decode().split()
 
     def other_sockets(self, node: int) -> OtherSockets:
         return OtherSockets.decode(self._ask(_Command.OTHER_SOCKETS, node).output)
 
     def mount(self, node: int, directory: str, seed: int, naming: Naming) -> None:
-        """Give the node a disk, which has this folder of the workspace. All that is in the folder now is durable."""
+        """Use a workspace folder as the node's disk. Its current contents count as durable."""
         words = _words((directory, str(naming.value)))
         self._ask(_Command.MOUNT, node, seed=seed % (1 << 64), data=words)
 
     def ask_at(self, kind: str) -> None:
-        """From now on, ask at each site of this kind whether to stop there (_native/points.hpp)."""
+        """Make the tracer ask the bench whether to stop at each point of this kind (_native/points.hpp)."""
         self._ask(_Command.ASK_AT, data=kind.encode())
 
     def end_stall(self, node: int, unit: int) -> bool:
-        """End the stall of a thread, if it lasts. Returns whether the node must be woken."""
+        """End a thread suspension if it is still active. Return whether the node must be woken."""
         return bool(self._ask(_Command.END_STALL, node, data=str(unit).encode()).output)
 
     def stall(self, node: int) -> None:
-        """Let no sync of the node's disk return any more."""
+        """Block all syncs on the node's disk."""
         self._ask(_Command.STALL, node)
 
     def block(self, node: int, time: int) -> None:
-        """Let the changes of a running node's files wait for so long after its last slice (nanoseconds)."""
+        """Block a running node's file changes until `time` nanoseconds after its last slice."""
         self._ask(_Command.BLOCK, node, time)
 
     def sync(self) -> None:
@@ -260,23 +268,23 @@ class Tracer:
         self._ask(_Command.SYNC)
 
     def unsynced(self, node: int, since: int = 0) -> list[Change]:
-        """The changes of the node's disk that may not be durable, also after the node was killed.
+        """Return the disk changes that may not be durable. This also works after the node was killed.
 
-        Those from before the time `since` become durable first.
+        Changes made before the time `since` are first marked durable.
         """
         return decode(self._ask(_Command.UNSYNCED, node, since).output)
 
     def mapped(self, node: int) -> set[int]:
-        """The inodes of the mapped files on the node's disk whose writes the tracer does not see."""
+        """Return the inodes of the node's memory-mapped files whose writes the tracer cannot track."""
         return set(map(int, self._ask(_Command.MAPPED, node).output.split()))
 
     def fail(self, node: int, syncs: float, writes: float) -> int:
-        """Let these shares of the syncs and writes of the node's disk fail. Returns how many have failed so far."""
+        """Fail these fractions of the node's syncs and writes. Return how many calls have failed so far."""
         shares = _words(str(round(share * 1e6)) for share in (syncs, writes))
         return int(self._ask(_Command.FAIL, node, data=shares).output)
 
     def deliver(self, host: bytes, packet: bytes) -> bool:
-        """Give a packet of IP to the host with this packed address. Returns False if no socket wants the datagram."""
+        """Deliver an IP packet to the host with this packed address. Return False if no socket accepts it."""
         return bool(self._ask(_Command.DELIVER, data=host + packet).output)
 
     def dial(self, host: str, address: str, port: int) -> None:
@@ -288,7 +296,7 @@ class Tracer:
         self._ask(_Command.CLEAR_MEMORY, data=host.encode())
 
     def close(self) -> None:
-        """End all programs and the tracer. Nothing happens the second time."""
+        """Stop all programs and the tracer. This is idempotent."""
         self._processor.release()
         self.loop.close()
         for pipe in (self.dialled, self._replies, self._errors):
@@ -297,7 +305,7 @@ class Tracer:
         try:
             self._process.wait(ENDING)
         except subprocess.TimeoutExpired:
-            # Without namespaces, this process must live to clean up.
+            # Without namespaces, the supervisor process must survive to clean up.
             self._process.send_signal(signal.SIGTERM if self._translation_folder else signal.SIGKILL)
             self._process.wait()
         if self._translation_folder is not None:
@@ -309,10 +317,10 @@ class Tracer:
         return Slice.of(self.loop.ask(command, node, time, wall, seed, data))
 
     def _fail(self) -> NoReturn:
-        said = self._errors.read().decode(errors="replace").strip().splitlines()
-        if said and self._process.wait() == _NAMESPACES_REQUIRED_EXIT_CODE:
-            self._failure = namespaces_required(f"{said[-1]}, which")
-        self._failure = self._failure or (said[-1] if said else "the tracer was killed")
+        error_lines = self._errors.read().decode(errors="replace").strip().splitlines()
+        if error_lines and self._process.wait() == _NAMESPACES_REQUIRED_EXIT_CODE:
+            self._failure = namespaces_required(f"{error_lines[-1]}, which")
+        self._failure = self._failure or (error_lines[-1] if error_lines else "the tracer was killed")
         raise WorldError(self._failure)
 
 
@@ -328,14 +336,14 @@ def _words(words: Iterable[str]) -> bytes:
 def _native_module() -> str:
     if not is_supported():
         raise UsageError(f"the tracer needs Linux on x86-64, but this is {sys.platform} on {platform.machine()}")
-    found = find_spec(_NATIVE, __package__)
-    if found is None or found.origin is None:
+    spec = find_spec(_NATIVE, __package__)
+    if spec is None or spec.origin is None:
         raise UsageError(f"Splitbrain was installed without its tracer: {_why_not_built()}")
-    return found.origin
+    return spec.origin
 
 
 def _why_not_built() -> str:
-    """The reason that setup.py has left in place of the native module."""
+    """Return the build failure that setup.py recorded, or advice on how to find it."""
     try:
         return Path(__file__).with_name("_native").joinpath("_tracer.failure").read_text("utf-8").strip()
     except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""Keeps the data that traced nodes send to each other, for the report of a failure."""
+"""Records the data sent between traced nodes for the failure report."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -14,13 +14,13 @@ from .simulation import Simulation
 from .wire import SLOWEST, Packet
 
 _PORT, _PAYLOAD = slice(22, 24), slice(28, None)
-"""The receiver's port and the data, in a packet of IP with a datagram."""
+"""The destination port and the payload of an IP packet that carries UDP."""
 LATE: Final = 2 * SLOWEST
 """Data that takes longer was held by a fault. Without one, a packet may still wait for the packet before it."""
 
 
 class Connection(NamedTuple):
-    """The `number`-th connection of a run. The node `dialler` has called this port of another node."""
+    """The `number`-th connection of a run, opened by node `dialler` to `port` on another node."""
 
     number: int
     dialler: str
@@ -28,20 +28,20 @@ class Connection(NamedTuple):
 
 
 class TrafficLog:
-    """`transfers` has the data that has arrived, in the order of arrival."""
+    """The traffic of one run. `transfers` holds the delivered data in arrival order."""
 
     def __init__(self, simulation: Simulation) -> None:
         self.transfers: list[Transfer] = []
         self._simulation = simulation
         self._lost: list[Transfer] = []
         self._datagrams: dict[int, Transfer] = {}
-        """Those that have not arrived, by their numbers."""
+        """The undelivered datagrams, keyed by number."""
         self._numbers = count()
         self._connections: dict[int, Connection] = {}
-        """By the numbers of their ends."""
+        """Keyed by connection end number."""
 
     def connect(self, ends: Iterable[int], dialler: str, port: int) -> None:
-        """A connection between two nodes begins."""
+        """Register a new connection between two nodes."""
         self._connections |= dict.fromkeys(ends, Connection(len(self._connections) // 2 + 1, dialler, port))
 
     def connection_of(self, end: int) -> int:
@@ -49,24 +49,24 @@ class TrafficLog:
         return self._connections[end].number if end in self._connections else 0
 
     def add(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
-        """A packet of a connection has arrived now, or is lost."""
+        """Record a TCP packet as delivered now or as lost. Packets without data are ignored."""
         if packet.data:
             (self._lost if is_lost else self.transfers).append(self._transfer(src, dst, packet))
 
     def posted(self, src: str, dst: str, packet: bytes, sent: int) -> int:
-        """A packet of IP with a datagram leaves. Returns its number."""
+        """Record an outgoing datagram, given as an IP packet, and return its number."""
         number, port, data = next(self._numbers), int.from_bytes(packet[_PORT]), packet[_PAYLOAD]
-        kept = self._simulation.kept("transfer", data)
-        self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, kept)
+        recorded = self._simulation.kept("transfer", data)
+        self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, recorded)
         return number
 
     def delivered(self, number: int) -> None:
-        """The datagram with this number has arrived now."""
+        """Record that the datagram with this number has just arrived."""
         datagram, now = self._datagrams.pop(number), self._simulation.now
         self.transfers.append(replace(datagram, arrived=now, is_late=now - datagram.sent > LATE))
 
     def undelivered(self, waiting: Iterable[tuple[str, str, Packet]]) -> list[Transfer]:
-        """The data that is lost or still `waiting` on its wire, in the order of sending."""
+        """Return the transfers that are lost or still `waiting` on a wire, sorted by send time."""
         held = [self._transfer(src, dst, packet) for src, dst, packet in waiting if packet.data and src != dst]
         return sorted((*self._lost, *self._datagrams.values(), *held), key=lambda each: each.sent)
 
@@ -78,7 +78,7 @@ class TrafficLog:
 
 @dataclass(frozen=True)
 class WireTap:
-    """Shows the packets of the wire from `src` to `dst` to the log and to the capture."""
+    """Passes the packets on the wire from `src` to `dst` to the traffic log and the packet capture."""
 
     src: str
     dst: str

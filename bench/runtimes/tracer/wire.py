@@ -1,6 +1,6 @@
-"""The faults on one direction between two traced machines.
+"""Applies network faults to a *wire*: one direction of the link between two traced machines.
 
-While no fault acts on a wire, the loop carries the packets of its connections without Python (_native/loop/).
+While a wire has no fault, the native loop delivers its TCP packets without calling Python (_native/loop/).
 """
 
 from collections.abc import Callable, Sequence
@@ -19,22 +19,22 @@ from .simulation import Simulation
 
 FASTEST: Final = MILLISECOND // 20
 SLOWEST: Final = MILLISECOND // 2
-"""The bounds of the time that a packet takes between two machines, without faults."""
+"""The latency bounds between two machines, without faults."""
 LONG_CUT: Final = 5 * SECOND
-"""Only a packet that has waited for so long waits for its sender's backoff too."""
+"""Retransmission backoff applies only to packets that have waited at least this long."""
 LONGEST_BACKOFF: Final = 120 * SECOND
 REFUSAL_DELAY_NS: Final = 25 * MILLISECOND
 """How long a rejecting partition takes to refuse a connection. It bounds the cost of a retry loop without a pause."""
 
 
 class Flag(IntEnum):
-    """The kinds of packets of a connection, named as in TCP."""
+    """The TCP packet types."""
 
     SYN, SYN_ACK, DATA, FIN, RST, ACK, PROBE = b"SADFRKP"
 
 
 class Packet(Struct, frozen=True, gc=False):
-    """`receiver` is the number of an end of a connection, and `flag` is a `Flag`."""
+    """A TCP packet. `receiver` is the number of a connection end, and `flag` is a `Flag`."""
 
     receiver: int
     flag: int
@@ -43,12 +43,12 @@ class Packet(Struct, frozen=True, gc=False):
 
     @property
     def is_control(self) -> bool:
-        """Whether it is no part of the stream that the program reads."""
+        """Whether this is a handshake packet or an ACK, rather than part of the stream that the program reads."""
         return self.flag in (Flag.SYN, Flag.SYN_ACK, Flag.ACK)
 
 
 class Tap(Protocol):
-    """Watches the packets of connections on one wire, and changes nothing."""
+    """Passively observes the TCP packets on one wire."""
 
     def arrived(self, packet: Packet, *, is_lost: bool) -> None: ...
 
@@ -56,7 +56,7 @@ class Tap(Protocol):
 
 
 class Wire(Link):
-    """`latencies` draws how long packets take; a wire within one machine has none. `label` names it in the hash."""
+    """A one-way link. `latencies` is None within one machine. `label` identifies the wire in the run's hash."""
 
     def __init__(self, simulation: Simulation, label: str, latencies: Random | None, tap: Tap | None = None) -> None:
         super().__init__()
@@ -66,20 +66,20 @@ class Wire(Link):
         draw = None if latencies is None else latencies.random
         self.number = self._loop.add_wire(self, label.encode(), draw, FASTEST, SLOWEST, tap is not None)
         self._kept: list[Packet] = []
-        """The packets that are due, and that a cut or a hold keeps back. The oldest is the first."""
+        """The packets that are due but held by a fault, oldest first."""
         self._keeps_control = False
-        """Whether one of them may be no part of a stream."""
+        """Whether `_kept` may contain a control packet."""
         self._has_power = True
         """Whether the receiving machine has power."""
         self._paces = False
-        """Whether a release is planned, for the next bytes at the pace that follows a hold."""
+        """Whether a timer is pending to release more bytes, at the limited rate that follows a hold."""
         self._listener: Callable[[int], None] | None = None
         self._send_listener: Callable[[int], None] | None = None
         self._backoffs: dict[int, int] = {}
-        """For each receiver whose packets wait after a cut, when their sender tries again."""
+        """The next retransmission time for each receiver whose packets are waiting after a partition."""
         self._passes: Callable[[Wire, Packet], bool] | None = None
         self._late: set[int] = set()
-        """The receivers whose data waits, while the other connections go on."""
+        """The receivers whose data is held while other connections continue."""
 
     @property
     def is_blocked(self) -> bool:
@@ -87,11 +87,11 @@ class Wire(Link):
 
     @property
     def kept(self) -> Sequence[Packet]:
-        """The packets that a fault keeps back."""
+        """The packets held by a fault."""
         return self._kept
 
     def listen(self, listener: Callable[[int], None] | None) -> None:
-        """Tell the listener when each packet with data that arrives was sent. That does not change the run."""
+        """Call `listener` with the send time of each delivered data packet. This does not affect the run."""
         self._listener = listener
         self._tell_loop()
 
@@ -101,12 +101,12 @@ class Wire(Link):
         self._tell_loop()
 
     def intercept(self, passes: "Callable[[Wire, Packet], bool]") -> None:
-        """Ask about each packet with data that arrives. One that does not pass resets its connection."""
+        """Filter arriving data packets with `passes`. A rejected packet resets its connection."""
         self._passes = passes
         self._tell_loop()
 
     def hold(self, receiver: int) -> None:
-        """Keep back the data for one end of a connection. The wire must be intercepted."""
+        """Hold the data for one connection end until `let_go`. Call `intercept` first."""
         self._late.add(receiver)
 
     def is_holding(self, receiver: int) -> bool:
@@ -117,7 +117,7 @@ class Wire(Link):
         self._release()
 
     def set_power(self, has_power: bool) -> None:
-        """Packets for a machine without power wait as in a cut, because their sender would repeat them."""
+        """Set the receiver's power state. While it is off, packets queue, because TCP would retransmit them."""
         self._has_power = has_power
         self._tell_loop()
         self._timers.call(0, self._release)
@@ -138,9 +138,9 @@ class Wire(Link):
         self._timers.call(0, self._release)
 
     def back_off(self) -> int:
-        """A cut has just ended. Let the packets that it has kept for long wait until Linux would send them again.
+        """After a partition ends, delay its long-held packets until Linux would retransmit them.
 
-        Returns the time at which the last of them goes on; 0 if none waits.
+        Return the last retransmission time, or 0 if no packet is waiting for one.
         """
         now = self._timers.now
         unblocked = () if self.is_blocked else self._kept
@@ -152,7 +152,7 @@ class Wire(Link):
         return max(self._backoffs.values(), default=0)
 
     def lose_unsent(self, receiver: int | None = None) -> None:
-        """Lose the data that waits in the sender's buffers until the wire is open: all, or that for one receiver."""
+        """Drop the data stuck in the sender's buffers by a blocked wire or a backoff, for one or all receivers."""
         if not self.is_blocked and not self._backoffs:
             return
         packets, self._kept = self._kept, []
@@ -165,7 +165,7 @@ class Wire(Link):
                 self._lose(packet)
 
     def depart(self, receiver: int, flag: int, data: bytes, sent: int) -> int | None:
-        """See `WireHooks`, also for the next three methods."""
+        """Return the departure time, or None if lost. This method and the next three implement `WireHooks`."""
         if data and self._send_listener is not None:
             self._send_listener(sent)
         due = self.due(len(data), sent)
@@ -206,7 +206,7 @@ class Wire(Link):
         self.post(bytes([flag]), self._timers.now, arrive)
 
     def post(self, datagram: bytes, sent: int, deliver: Callable[[], None]) -> None:
-        """Carry a datagram, which leaves at the time `sent`. `deliver` is called when it arrives, unless it is lost."""
+        """Send a datagram at time `sent`, and call `deliver` when it arrives, unless it is lost."""
 
         def arrive() -> None:
             if not self.stops() and self._has_power:
@@ -244,21 +244,21 @@ class Wire(Link):
         self._loop.reset_sender(packet.receiver)
 
     def _is_held(self, packet: Packet) -> bool:
-        """A hold lets handshakes pass, as in real time."""
+        """Return whether a backoff, hold or rate limit delays the packet. Holds pass handshakes, as in real mode."""
         if packet.receiver in self._backoffs:
             return packet.flag != Flag.ACK
         is_late = packet.receiver in self._late
         return not packet.is_control and (is_late or self._paces or self.valve.holds(packet.receiver))
 
     def _release(self) -> None:
-        """Deliver the packets that no fault keeps back any more, the oldest first."""
+        """Deliver the packets that are no longer held, oldest first."""
         if self.is_blocked:
             return
         packets, self._kept = self._kept, []
         has_control, self._keeps_control = self._keeps_control, False
-        for place, packet in enumerate(packets):
-            if self._paces and not has_control:  # All others wait too, and they may be thousands.
-                self._kept += packets[place:]
+        for index, packet in enumerate(packets):
+            if self._paces and not has_control:  # All remaining packets must wait too, and there may be thousands.
+                self._kept += packets[index:]
                 return
             rest = packet if self._is_held(packet) else self._deliver_at_pace(packet)
             if rest is not None:
@@ -266,7 +266,7 @@ class Wire(Link):
                 self._keeps_control |= rest.is_control
 
     def _deliver_at_pace(self, packet: Packet) -> Packet | None:
-        """Deliver as much of the packet as the valve admits now. Returns the rest, for which a release is planned."""
+        """Deliver as much of the packet as the rate limit allows. Return any remainder, and schedule its release."""
         now, data = self._timers.now, packet.data
         size = self.valve.admit(len(data), now) if data else 0
         if size == len(data):
@@ -293,7 +293,7 @@ class Wire(Link):
 
 
 def _next_attempt(packet: Packet, now: int) -> int:
-    """The pauses double (RFC 6298), so data is sent again after 0.2, 0.6, 1.4, … 25.4 and 51 s."""
+    """Return the next retransmission time. Timeouts double (RFC 6298): data is resent at 0.2, 0.6, 1.4, … 51 s."""
     time, pause = packet.sent, SECOND if packet.flag == Flag.SYN else AGAIN
     while time < now:
         time, pause = time + pause, min(2 * pause, LONGEST_BACKOFF)

@@ -1,4 +1,4 @@
-"""The workers of an adapter under the tracer. Their launcher is one traced machine, and each takes an address."""
+"""Runs an adapter's workers under the tracer. They share their launcher's machine, and each takes an address."""
 
 import os
 import pickle
@@ -29,15 +29,15 @@ from .simulation import WORKSPACE, Simulation
 T = TypeVar("T")
 
 DOOR: Final = ".launcher"
-"""The socket in the workspace at which the launcher calls the bench."""
+"""The Unix socket in the workspace through which the launcher connects to the bench."""
 PATIENCE: Final = 120.0
-"""Virtual seconds that the launcher has to start, and to load the adapter."""
+"""The timeout, in virtual seconds, for the launcher to start and to load the adapter."""
 
 
 class TracedLauncher:
-    """A `LauncherProcess` at `address`, with further `variables`. Raises WorldError if it does not start.
+    """A `LauncherProcess` at `address`, with extra environment `variables`. Raises WorldError if it does not start.
 
-    It loads the `modules` at its start, so that not each worker does.
+    It imports `modules` once at startup, so that the workers do not have to.
     """
 
     def __init__(
@@ -55,9 +55,9 @@ class TracedLauncher:
         self._lines: dict[int, TracedLine] = {}
         self._poll = select.epoll()
         simulation.loop.watch(self.machine.number, self._poll.fileno(), self._hear)
-        simulation.loop.report_all(self.machine.number, True)  # Each slice may call at the door.
-        with _listener(simulation.workspace, DOOR) as door:
-            # The collector would find nothing while modules load. The launcher turns it on again.
+        simulation.loop.report_all(self.machine.number, True)  # The launcher may connect during any slice.
+        with _listener(simulation.workspace, DOOR) as listener:
+            # Garbage collection would find nothing during imports. The launcher re-enables it.
             imports = ", ".join((worker.__name__, *modules))
             program = f"import gc; gc.disable(); import {imports}; {worker.__name__}.call_bench()"
             command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
@@ -65,8 +65,8 @@ class TracedLauncher:
             environment = {**of_adapter(os.environ), **variables, "PYTHONPATH": search_path()}
             self.machine.start([command], directory, log, environment)
             self.machine.wake()
-            self.control: MessagePipe = self.line(self._accept(door, log))
-            self.descriptors = self._accept(door, log)
+            self.control: MessagePipe = self.line(self._accept(listener, log))
+            self.descriptors = self._accept(listener, log)
         simulation.loop.report_all(self.machine.number, False)
 
     def line(self, end: socket.socket) -> MessagePipe:
@@ -76,21 +76,21 @@ class TracedLauncher:
         return line
 
     def wait(self) -> None:
-        """The launcher ends with the tracer."""
+        """Close the pipes without waiting, because the launcher exits with the tracer."""
         for line in self._lines.values():
             line.close()
         self._poll.close()
 
-    def _accept(self, door: socket.socket, log: Path) -> socket.socket:
-        calls = select.poll()
-        calls.register(door, select.POLLIN)
-        self._clock.wait(PATIENCE, lambda: calls.poll(0) or self.machine.code is not None)
-        if not calls.poll(0):
+    def _accept(self, listener: socket.socket, log: Path) -> socket.socket:
+        poller = select.poll()
+        poller.register(listener, select.POLLIN)
+        self._clock.wait(PATIENCE, lambda: poller.poll(0) or self.machine.code is not None)
+        if not poller.poll(0):
             raise WorldError(f"the client launcher process failed to start: {tail_of(log)}")
-        return door.accept()[0]
+        return listener.accept()[0]
 
     def _hear(self) -> None:
-        """A slice has ended, so the bench may know what workers have said in it."""
+        """Exchange pending data with the workers. Their messages become visible only at the end of a slice."""
         for line, events in [(self._lines[number], events) for number, events in self._poll.poll(0)]:
             line.exchange(events)
 
@@ -98,7 +98,7 @@ class TracedLauncher:
 class TracedLine:
     """A `MessagePipe` that never blocks in real time.
 
-    `wake` has the workers run, and `heard` is called for each message.
+    `wake` schedules the workers' machine, and `heard` is called for each incoming message.
     """
 
     def __init__(self, end: socket.socket, clock: SimulatedClock, wake: Callable[[], None]) -> None:
@@ -143,11 +143,11 @@ class TracedLine:
         self._wake()
 
     def exchange(self, events: int) -> None:
-        """Move the bytes that can be moved now, and tell whoever waits for a message. `events` are epoll's."""
+        """Handle epoll `events`: read and write without blocking, and notify listeners of complete messages."""
         if self.closed:
             return
         if self._unsent:
-            with suppress(OSError):  # the worker has ended, which `_read` finds out
+            with suppress(OSError):  # The worker has exited, which `_read` detects.
                 self._write()
         if events != select.EPOLLOUT:
             self._read(may_end=bool(events & select.EPOLLRDHUP))
@@ -176,7 +176,7 @@ class TracedLine:
             self._has_ended = True
         while self._unread and (message := take_message(self._unread)) is not None:
             self._messages.append(message)
-        if self._unread and not self._has_ended:  # the worker waits for room
+        if self._unread and not self._has_ended:  # The worker is waiting for buffer space.
             self._wake()
 
     def _is_ready(self) -> bool:
@@ -184,7 +184,7 @@ class TracedLine:
 
 
 class SimulatedMailbox(Mailbox[T]):
-    """Virtual time passes while the main loop waits."""
+    """A mailbox that advances virtual time while the main loop waits for an event."""
 
     def __init__(self, clock: SimulatedClock) -> None:
         super().__init__()
@@ -192,7 +192,7 @@ class SimulatedMailbox(Mailbox[T]):
         self._has_rung = False
 
     def ring(self) -> None:
-        """End the present wait, although there is no event."""
+        """End the current wait without an event."""
         self._has_rung = True
 
     def put(self, event: T) -> None:
@@ -213,7 +213,7 @@ class SimulatedMailbox(Mailbox[T]):
 
 
 def _listener(folder: Path, name: str) -> socket.socket:
-    """Listen at a local socket in a folder whose path may be too long for the address of a socket."""
+    """Listen on a Unix socket in a folder whose path may exceed the length limit of socket addresses."""
     opened = os.open(folder, os.O_PATH)
     try:
         return socket.create_server(f"/proc/self/fd/{opened}/{name}", family=socket.AF_UNIX)

@@ -5,10 +5,10 @@ from typing import NoReturn, Protocol, TypeAlias, final, type_check_only
 Reply: TypeAlias = tuple[int, int, int, int, bool, bool, bool, bytes, bytes]
 """The fields of `Reply` in server.hpp: time, next, status, moment, three flags, the output and the remarks."""
 End: TypeAlias = tuple[int, int, int, int, int, int | None]
-"""An end's number, its host and port, a descriptor that the loop takes over, its wire, and its machine."""
+"""A connection end: its number, host, port, descriptor (which the loop takes over), wire and machine."""
 
 def serve() -> NoReturn:
-    """Answer the requests on standard input until it ends, then end this process."""
+    """Serve requests from standard input until it closes, then exit this process."""
 
 @type_check_only
 class InlineHooks(Protocol):
@@ -18,31 +18,31 @@ class InlineHooks(Protocol):
 
 class MachineHooks(Protocol):
     def answer(self, question: bytes, time: int, delay: int, /) -> bytes:
-        """The answer to a question in the middle of a slice (points.hpp), which comes after `delay`."""
+        """Reply to a query that the tracer makes `delay` into the current slice (points.hpp)."""
     def end_slice(self, reply: Reply, lasts: int, /) -> None:
-        """A slice has run, and ends after `lasts`. `Loop.report_all` says of which slices Python is told."""
+        """Handle a slice that has run and ends `lasts` from now. `Loop.report_all` selects the reported slices."""
     def pass_moment(self, moment: int, /) -> None:
-        """Time has reached the moment of its disk at which a slice has ended."""
+        """Handle the disk event that ended a slice, once virtual time has reached it."""
 
 @type_check_only
 class WireHooks(Protocol):
     def depart(self, receiver: int, flag: int, data: bytes, sent: int, /) -> int | None:
-        """If the wire `disturbs`: when the packet may leave, or None if it resets its connection."""
+        """Return the packet's departure time, or None to reset its connection. Called if the wire `disturbs`."""
     def arrive(self, receiver: int, flag: int, data: bytes, sent: int, /) -> None:
-        """If the wire `holds`: the packet has arrived, and waits for `Loop.deliver`."""
+        """Take an arriving packet, which then waits for `Loop.deliver`. Called if the wire `holds`."""
     def tap(self, receiver: int, flag: int, data: bytes, sent: int, is_lost: bool, /) -> None:
-        """If the wire `is_tapped`: the packet is delivered. It is lost if no program can get it."""
+        """Observe a delivery, which `is_lost` if no program can receive it. Called if the wire `is_tapped`."""
     def signal(self, receiver: int, flag: int, /) -> None:
-        """Carry a packet that TCP does not repeat, and call `Loop.deliver_signal` if it arrives."""
+        """Send a packet that TCP does not retransmit, and call `Loop.deliver_signal` if it arrives."""
     def lose_unsent(self, receiver: int, /) -> None:
-        """The receiver's peer has forgotten the connection."""
+        """Drop the unsent data for this receiver, because its peer has lost the connection's state."""
 
 @final
 class Loop:
-    """The time, the slices and the connections of one run. Machines, wires and ends are known by numbers."""
+    """The event loop of one run. Machines, wires and connection ends are identified by numbers."""
 
     def __new__(cls, socket: int, replies: int, processor: Callable[[], int], fail: Callable[[], NoReturn], /) -> Loop:
-        """Requests go to `socket`. `processor` is asked now and then, and `fail` is called if the tracer has ended."""
+        """Send requests to `socket`. Call `processor` periodically to pick a CPU, and `fail` if the tracer exits."""
     def ask(self, command: int, node: int, time: int, wall: int, seed: int, data: bytes, /) -> Reply: ...
     def close(self) -> None:
         """Drop all events and hooks, and close all ends. Without this call the loop is never freed."""
@@ -51,14 +51,14 @@ class Loop:
     def now(self) -> int: ...
     def plan(self, delay: int, function: Callable[..., object], arguments: tuple[object, ...], /) -> None: ...
     def step(self, until: int | None, /) -> bool:
-        """Go on until a planned function or a machine's hook was called. Returns False if `until` comes first."""
+        """Run until a scheduled function or a machine hook is called. Return False if `until` comes first."""
 
     # Machines
     def add_machine(self, hooks: MachineHooks, is_on_network: bool, wall: int, /) -> int: ...
     def add_inline_machine(self, hooks: InlineHooks, /) -> int:
         """A running machine whose slices are calls of `hooks.run`."""
     def report_all(self, machine: int, all: bool, /) -> None:
-        """Otherwise a machine on the network reports only an exit, a remark, and work on files."""
+        """Set whether to report every slice. By default, networked machines report exits, remarks and file I/O."""
     def watch(self, machine: int, descriptor: int, hear: Callable[[], None], /) -> None:
         """Call `hear` at the end of each slice at which the descriptor is readable."""
     def start(self, machine: int, lead: int, /) -> None: ...
@@ -73,10 +73,12 @@ class Loop:
 
     # The network
     def open_network(self, take_handover: Callable[[int, int], None], hash: Callable[[bytes], None], /) -> None:
-        """`take_handover` is given a machine and the end of its slice. `hash` is given the arrivals in batches."""
+        """Start the network. `take_handover` receives a machine and its slice's end time; `hash` receives batches of
+        arrivals.
+        """
     def close_network(self) -> None: ...
     def collect(self, machine: int, sent: int, /) -> None:
-        """Take what programs have sent. The loop does it after each slice of a machine on the network."""
+        """Collect the data that programs have sent. The loop does this after each slice of a networked machine."""
     def add_wire(
         self,
         hooks: WireHooks,
@@ -92,7 +94,7 @@ class Loop:
     def note(self, wire: int, datagram: bytes, /) -> None:
         """Count and hash a datagram that has arrived."""
     def count_arrivals(self) -> int:
-        """The number of packets that have arrived. All of them are given to `hash` first."""
+        """Flush pending arrivals to `hash`, and return the total number of packets that have arrived."""
     def dial(self, near: End, far: End, filler: int, sent: int, /) -> None: ...
     def set_options(self, records: bytes, /) -> None: ...
     def deliver(self, wire: int, receiver: int, flag: int, data: bytes, sent: int, /) -> None: ...
@@ -100,7 +102,7 @@ class Loop:
     def reset_sender(self, receiver: int, /) -> None:
         """Reset the other end of the receiver's connection at once."""
     def leave_gap(self, receiver: int, /) -> None:
-        """A packet for this end is lost for good, so it takes no later data."""
+        """Record that a packet for this end is permanently lost, so that the end accepts no later data."""
     def last_contact(self, machine: int, host: int, far_host: int, port: int, /) -> int:
         """When a connection of the machine from `host` to that port was last accepted or carried data; -1 if never."""
     def is_in_use(self, host: int, port: int, /) -> bool: ...

@@ -117,7 +117,10 @@ def _leb128(stream: Iterator[int], *, is_signed: bool = False) -> int:
 
 
 def _inlined_calls(unit: Any, files: Mapping[int, str], check_time: Callable[[], None]) -> Iterator[Statement]:
-    """In optimized Rust and C++, most statements consist only of inlined library code, so no row names them."""
+    """Yield the call sites of inlined functions in `files`.
+
+    In optimized Rust and C++, most statements consist only of inlined library code, so the line table omits them.
+    """
     for entry in unit.iter_DIEs():
         if entry.tag != "DW_TAG_inlined_subroutine":
             continue
@@ -129,7 +132,7 @@ def _inlined_calls(unit: Any, files: Mapping[int, str], check_time: Callable[[],
 
 
 def _is_destructor(entry: Any) -> bool:
-    """Compilers merge the cleanup code of several branches, and give it the line of only one of them."""
+    """Detect destructors: compilers merge several branches' cleanup code and attribute it to just one branch."""
     for reference in ("DW_AT_abstract_origin", "DW_AT_specification"):
         if reference in entry.attributes:
             return _is_destructor(entry.get_DIE_from_attribute(reference))

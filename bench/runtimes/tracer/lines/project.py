@@ -51,7 +51,7 @@ class Project:
         return SourceFile(encodable(name), file.read_text("utf-8-sig", "replace"), file.stat().st_mtime)
 
     def _relocated(self, path: Path, program: str) -> Path | None:
-        """Find a file of a build in a container or with `-trimpath`, by the longest suffix that matches only one."""
+        """Locate a source file of a container or `-trimpath` build by its longest matching suffix, if unambiguous."""
         if not program:
             return None
         if program not in self._directories:

@@ -97,7 +97,7 @@ def _may_have_project_code(path: str) -> bool:
 
 
 def _after_padding(elf: Elf, address: int) -> int:
-    """An inlined call may start with the padding before a jump target, which never runs."""
+    """Skip leading NOPs. An inlined call may start with the padding before a jump target, which never runs."""
     instructions = Decoder(64, elf.read(address, _MAX_PADDING_BYTES), ip=address)
     return next((each.ip for each in instructions if each.mnemonic != Mnemonic.NOP), address)
 

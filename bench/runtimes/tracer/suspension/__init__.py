@@ -1,1 +1,1 @@
-"""Finds and names the stall points in the code of programs. Start at callbacks.py."""
+"""Finds and names the thread suspension points in programs' machine code. Start at callbacks.py."""

@@ -1,4 +1,4 @@
-"""Answers the tracer's questions on stalls (_native/stalls/): where a file has points, and whether a thread stands."""
+"""Handles the tracer's suspension queries (_native/stalls/): where to set breakpoints, and when to suspend."""
 
 import os
 import struct
@@ -27,7 +27,7 @@ _CALLS: Final = {
 
 
 class StallQuestions:
-    """`locate` gives the bench's path for one of a traced program. `warn` gets a server and a predicate."""
+    """The query handlers. `locate` maps a traced path to a host path. `warn` receives a server and a warning."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class StallQuestions:
         self._files: list[Code] = []
 
     def breakpoints(self, server: str, question: bytes) -> bytes:
-        """The question has a program, and a file of code that it has mapped."""
+        """Return the packed breakpoints for a file. The query holds the paths of the program and of the mapped file."""
         program, path = (Path(os.fsdecode(each)) for each in question.split(b"\0"))
         is_removed = path.name.endswith(" (deleted)")  # as the tracer's copy of libstdc++ is
         if is_removed or names.INTERPRETER.match(program.name) or names.SYSTEM_LIBRARY.match(path.name):
@@ -60,8 +60,8 @@ class StallQuestions:
         return _HEAD.pack(len(self._files) - 1, False, *runtime) + breakpoints
 
     def visit(self, server: str, question: bytes) -> bytes:
-        time, file, place = _QUESTION.unpack(question)
-        point = _at_call(place) if file == _AT_CALL else _in_code(self._files[file], place)
+        time, file, point_id = _QUESTION.unpack(question)
+        point = _at_call(point_id) if file == _AT_CALL else _in_code(self._files[file], point_id)
         return _ANSWER.pack(*self._decide(server, point, time))
 
 
@@ -76,16 +76,16 @@ def _read(path: Path, version: object) -> tuple[Code, tuple[int, ...], bytes]:
 
 
 def _go_runtime(code: Code) -> tuple[int, ...]:
-    wanted = ("runtime.debugCallV1", "runtime.debugCallV2", "time.Sleep", "syscall.Syscall")
-    old_call, call, sleep, system_call = map(code.offset_of, wanted)
+    symbols = ("runtime.debugCallV1", "runtime.debugCallV2", "time.Sleep", "syscall.Syscall")
+    old_call, call, sleep, system_call = map(code.offset_of, symbols)
     if not ((old_call or call) and (sleep or system_call)):
         raise LookupError("no goroutine of this program can be made to sleep")
     return call or old_call, sleep, system_call, bool(call), code.place_of_pins()
 
 
 @cache
-def _in_code(code: Code, place: int) -> SuspensionPoint:
-    point: CodePoint = code.points[place]
+def _in_code(code: Code, index: int) -> SuspensionPoint:
+    point: CodePoint = code.points[index]
     symbol = source.symbol_of(code, point)
     step = f"{'after' if point.is_after else 'before'} {point.step}" + f" #{point.number}" * (point.number > 1)
     return SuspensionPoint(

@@ -1,8 +1,10 @@
-"""Finds the stall points of a program or library. They are instructions, because compilers inline locks:
+"""Finds the suspension points of a program or library. They are instructions, because compilers inline locks.
 
-before and after    an atomic instruction, or the call of a lock, or of an operation on a channel or a file
-before              the call of a function that has one of these, because programs wrap their locks
-before              any other call, in a small program. Such a point is *plain*, and is tried less often.
+Points are placed:
+
+- before and after an atomic instruction, or a call to a lock, channel or file operation;
+- before a call to a function that contains one of these, because programs wrap their locks;
+- before any other call, in a small program. Such a point is *plain*, and is tried less often.
 """
 
 from collections import Counter
@@ -17,11 +19,11 @@ from .elf import Elf, Function
 from .go_table import GoTable, is_go
 
 ATOMIC, POINTER, PAUSE = "an atomic instruction", "a call", "a pause"
-"""The steps that have no symbol. No thread stands at a pause, but the tracer must see threads that spin."""
+"""Names for steps without a symbol. A `pause` never suspends a thread, but lets the tracer detect spinning."""
 MOST_PLAIN: Final = 10_000
-"""A program with more plain points gets none. They would cost much, and each would hardly ever be tried."""
+"""A program with more steps gets no plain points. They would be expensive, and each would rarely be tried."""
 WRAPPERS: Final = 8
-"""Without optimization, a lock lies behind up to so many functions of the standard library."""
+"""The maximum depth of standard library wrappers around a lock in unoptimized code."""
 _NOTABLE: Final = frozenset((Mnemonic.CALL, Mnemonic.JMP, Mnemonic.XCHG, Mnemonic.PAUSE, Mnemonic.INVALID))
 _INT3: Final = b"\xcc"
 
@@ -32,7 +34,7 @@ class CodePoint(NamedTuple):
     step: str
     """The symbol that is called, `ATOMIC` or `POINTER`."""
     number: int
-    """It is the n-th such step of its function."""
+    """The 1-based position among the function's steps with the same name."""
     is_after: bool
     is_plain: bool
 
@@ -40,13 +42,13 @@ class CodePoint(NamedTuple):
 class _Step(NamedTuple):
     address: int
     end: int
-    """0 for a jump to another function, which does not come back."""
+    """The address of the next instruction, or 0 for a tail call."""
     name: str
     callee: int = 0
 
 
 class Code:
-    """Raises the errors of `Elf` and `GoTable`."""
+    """The suspension points of one file. Construction propagates errors from `Elf` and `GoTable`."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -60,19 +62,19 @@ class Code:
         self._locks = {ATOMIC, *filter(names.SYNCHRONIZES.match, called), *filter(names.INPUT_OUTPUT.match, called)}
         self._wrappers = self._find_wrappers(steps)
         self._is_small = sum(len(steps[each]) for each in steps if not names.STANDARD.match(each.name)) <= MOST_PLAIN
-        found = {point.address: point for function in steps for point in self._points(function, steps[function])}
-        self.points: Sequence[CodePoint] = sorted(each for each in found.values() if self.byte_at(each) != _INT3)
+        by_address = {point.address: point for function in steps for point in self._points(function, steps[function])}
+        self.points: Sequence[CodePoint] = sorted(each for each in by_address.values() if self.byte_at(each) != _INT3)
 
     def byte_at(self, point: CodePoint) -> bytes:
         return self.elf.read(point.address, 1)
 
     def offset_of(self, name: str) -> int:
-        """The place of a function in the file, or 0. Go has a small wrapper of the same name for some."""
+        """Return the file offset of the largest function with this name, or 0. Go has small same-named wrappers."""
         named = [each for each in self._functions.values() if each.name == name]
         return self.elf.offset_of(max(named, key=lambda each: each.end - each.start).start) if named else 0
 
     def place_of_pins(self) -> int:
-        """The place of `locks` in Go's record of a thread, from the function that counts it down; 0 without one."""
+        """Return the offset of `locks` in Go's thread struct, taken from the code that decrements it; 0 if absent."""
         for start, end, name in self._functions.values():
             if name in ("runtime.procUnpin", "sync.runtime_procUnpin", "sync/atomic.runtime_procUnpin"):
                 for each in Decoder(64, self.elf.read(start, end - start)):
@@ -86,7 +88,10 @@ class Code:
         return not names.SYNCHRONIZES.match(function.name)
 
     def _steps(self, function: Function) -> list[_Step]:
-        """A function with bytes that are no instruction has none: a breakpoint in data would change the program."""
+        """Return the function's calls, atomic instructions and pauses.
+
+        Return none if it contains invalid instructions, because a breakpoint in data would change the program.
+        """
         start, end, _ = function
         decoder, steps = Decoder(64, self.elf.read(start, end - start), ip=start), []
         for each in [each for each in decoder if each.mnemonic in _NOTABLE or each.has_lock_prefix]:
@@ -104,7 +109,7 @@ class Code:
         return steps
 
     def _callee(self, call: Instruction) -> tuple[str, int]:
-        """The name and the address of the function that is called, also through a stub or a slot of the loader."""
+        """Return the callee's name and address, following PLT stubs and GOT slots."""
         if call.is_ip_rel_memory_operand:
             return self._named(self._slots.get(call.ip_rel_memory_address, 0))
         target = call.near_branch_target
@@ -121,13 +126,13 @@ class Code:
         return (self._functions[target].name if target in self._functions else "") or POINTER, target
 
     def _find_wrappers(self, steps: dict[Function, list[_Step]]) -> set[int]:
-        """The addresses of the functions that synchronize, by themselves or through the standard library."""
-        found = {function.start for function in steps if any(each.name in self._locks for each in steps[function])}
+        """Return the addresses of the functions that synchronize, directly or through the standard library."""
+        wrappers = {function.start for function in steps if any(each.name in self._locks for each in steps[function])}
         standard = {function.start for function in steps if names.STANDARD.match(function.name)}
         callees = {function.start: {each.callee for each in steps[function]} & standard for function in steps}
         for _ in range(WRAPPERS):
-            found |= {start for start, called in callees.items() if not found.isdisjoint(called)}
-        return found
+            wrappers |= {start for start, called in callees.items() if not wrappers.isdisjoint(called)}
+        return wrappers
 
     def _points(self, function: Function, steps: Sequence[_Step]) -> list[CodePoint]:
         points = list(self._candidates(function, steps))

@@ -1,4 +1,4 @@
-"""The functions of a program or library. The table for unwinding has their bounds, also after `strip`."""
+"""Reads the functions of an ELF file. The unwind table provides their bounds even after `strip`."""
 
 import mmap
 import struct
@@ -12,11 +12,11 @@ from elftools.elf.sections import Section
 
 _SYMBOL: Final = struct.Struct("<IBxxxQQ")
 _RELOCATION: Final = struct.Struct("<QIIq")
-"""The entries of large tables are unpacked here, because pyelftools takes seconds for those of a database."""
+"""Large tables are unpacked directly, because pyelftools takes seconds on a database executable."""
 _FUNCTION: Final = 2
 _RELATIVE: Final = 8
 _FRAME: Final = struct.Struct("<IIiI")
-"""An entry of `.eh_frame` as compilers write it: its length, its parent, the distance to its function, and its size."""
+"""A typical `.eh_frame` entry: its length, its CIE pointer, and its function's relative address and size."""
 
 
 class Function(NamedTuple):
@@ -27,7 +27,7 @@ class Function(NamedTuple):
 
 
 class Elf:
-    """Addresses are those that the file states. Raises OSError, ValueError or ELFError if it cannot be read."""
+    """An ELF file, with link-time addresses. Raises OSError, ValueError or ELFError if it cannot be read."""
 
     def __init__(self, path: Path) -> None:
         with path.open("rb") as file:
@@ -39,7 +39,7 @@ class Elf:
         self._segments: list[tuple[int, int, int]] = [(s["p_vaddr"], s["p_filesz"], s["p_offset"]) for s in loaded]
 
     def offset_of(self, address: int) -> int:
-        """The place of an address in the file; the end of the file if it has none."""
+        """Return the file offset of an address, or the file size if no segment contains it."""
         for start, size, offset in self._segments:
             if start <= address < start + size:
                 return offset + address - start
@@ -50,39 +50,39 @@ class Elf:
         return self._bytes[offset : offset + size]
 
     def functions(self) -> list[Function]:
-        found = {start: Function(start, start + size, "") for start, size in self._unwound()}
+        by_start = {start: Function(start, start + size, "") for start, size in self._unwound()}
         for table in (each for each in self._sections if each["sh_type"] in ("SHT_DYNSYM", "SHT_SYMTAB")):
             for name, kind, start, size in _SYMBOL.iter_unpack(table.data()):
                 if kind & 15 == _FUNCTION and start and size:
-                    end = found[start].end if start in found else start + size
-                    found[start] = Function(start, end, self._name(table, name))
-        return sorted(found.values())
+                    end = by_start[start].end if start in by_start else start + size
+                    by_start[start] = Function(start, end, self._name(table, name))
+        return sorted(by_start.values())
 
     def slots(self) -> dict[int, str | int]:
-        """The content of each slot that the loader fills: an address in this file, or the name of a foreign symbol."""
-        found: dict[int, str | int] = {}
+        """Map each dynamically relocated slot to an address in this file, or to the name of an external symbol."""
+        targets: dict[int, str | int] = {}
         for section in (each for each in self._sections if each.name in (".rela.dyn", ".rela.plt")):
             table = self._sections[section["sh_link"]]
             symbols = table.data()
             for slot, kind, symbol, addend in _RELOCATION.iter_unpack(section.data()):
                 if symbol:
                     name, _, address, size = _SYMBOL.unpack_from(symbols, symbol * _SYMBOL.size)
-                    found[slot] = address if size else self._name(table, name)
+                    targets[slot] = address if size else self._name(table, name)
                 elif kind == _RELATIVE:
-                    found[slot] = addend
-        return found
+                    targets[slot] = addend
+        return targets
 
     def _unwound(self) -> Iterator[tuple[int, int]]:
-        """The start and the size of each function in the table for unwinding."""
+        """Yield the start address and size of each function in the unwind table."""
         table, text = self.sections.get(".eh_frame"), self.sections[".text"]
-        data, place = table.data() if table else b"", 0
-        while table and place + _FRAME.size <= len(data):
-            length, parent, distance, size = _FRAME.unpack_from(data, place)
-            start = table["sh_addr"] + place + 8 + distance
+        data, offset = table.data() if table else b"", 0
+        while table and offset + _FRAME.size <= len(data):
+            length, parent, distance, size = _FRAME.unpack_from(data, offset)
+            start = table["sh_addr"] + offset + 8 + distance
             if length and parent and text["sh_addr"] <= start <= text["sh_addr"] + text["sh_size"] - size:
                 yield start, size
-            place += 4 + length
+            offset += 4 + length
 
-    def _name(self, table: Section, place: int) -> str:
-        start = self._sections[table["sh_link"]]["sh_offset"] + place
+    def _name(self, table: Section, offset: int) -> str:
+        start = self._sections[table["sh_link"]]["sh_offset"] + offset
         return self._bytes[start : self._bytes.find(b"\0", start)].decode(errors="replace")

@@ -1,4 +1,4 @@
-"""Go's table of functions and lines, which `strip` leaves in a program. Go's runtime/symtab.go has its layout."""
+"""Reads Go's function and line table, which survives `strip`. Go's runtime/symtab.go defines the layout."""
 
 import struct
 from collections.abc import Iterator
@@ -7,9 +7,9 @@ from typing import Final
 from .elf import Elf, Function
 
 _VERSIONS: Final = {0xFFFFFFFA: 16, 0xFFFFFFF0: 18, 0xFFFFFFF1: 20}
-"""The version 1.N of Go that brought each layout."""
+"""Maps each layout's magic number to the Go version 1.N that introduced it."""
 _FILES, _LINES, _FURTHER_TABLES, _UNIT = 16, 20, 24, 28
-"""The places of fields in a function's record, from its name on."""
+"""Field offsets in a function record, relative to its name field."""
 _TEXT_IN_MODULE: Final = 176
 _SAFE: Final = -1
 
@@ -19,7 +19,7 @@ def is_go(elf: Elf) -> bool:
 
 
 class GoTable:
-    """Raises LookupError if the table is missing, or of a version before Go 1.16."""
+    """A parsed `.gopclntab`. Raises LookupError if the table is missing or predates Go 1.16."""
 
     def __init__(self, elf: Elf) -> None:
         section = elf.sections.get(".gopclntab") or elf.sections[".data.rel.ro.gopclntab"]
@@ -31,8 +31,8 @@ class GoTable:
         word = "Q" if self._version == 16 else "I"
         entries = struct.unpack_from(f"<{2 * count + 1}{word}", self._data, index)
         self._records: dict[Function, int] = {}
-        for start, place, end in zip(entries[::2], entries[1::2], entries[2::2], strict=False):
-            record = index + place + struct.calcsize(word)
+        for start, offset, end in zip(entries[::2], entries[1::2], entries[2::2], strict=False):
+            record = index + offset + struct.calcsize(word)
             self._records[Function(origin + start, origin + end, self._text(names + self._number(record)))] = record
         self.functions = list(self._records)
 
@@ -44,13 +44,13 @@ class GoTable:
         return self._text(self._files + self._number(self._units + 4 * (unit + file)))
 
     def line_of(self, function: Function, address: int) -> int:
-        """The last line in the function's own file up to this address, because a lock is inlined from another."""
+        """Return the last line at or before `address` in the function's own file, skipping inlined code like locks."""
         own = self._value(function, _FILES, function.start)
         last = max(end for start, end, file in self._ranges(function, _FILES) if file == own and start <= address)
         return self._value(function, _LINES, min(address, last - 1))
 
     def unsafe_ranges(self, function: Function) -> list[range]:
-        """The addresses at which the runtime refuses the call of a debugger. It looks at the byte before each."""
+        """Return the address ranges in which the runtime refuses a debugger call. It checks the preceding byte."""
         if not self._number(self._records[function] + _FURTHER_TABLES):
             return []
         first_table = 40 if self._version == 20 else 36
@@ -60,7 +60,7 @@ class GoTable:
         return next((value for _, end, value in self._ranges(function, field) if address < end), -1)
 
     def _ranges(self, function: Function, field: int) -> Iterator[tuple[int, int, int]]:
-        """The start, end and value of each range. A table has pairs: the change of the value, and the length."""
+        """Yield (start, end, value) for each address range. The table encodes (value delta, length) pairs."""
         table = self._number(self._records[function] + field)
         numbers, start, value = self._varints(self._values + table), function.start, -1
         while table and ((change := next(numbers)) or start == function.start):
@@ -78,15 +78,15 @@ class GoTable:
                 yield number
                 number = shift = 0
 
-    def _number(self, place: int) -> int:
-        return int.from_bytes(self._data[place : place + 4], "little")
+    def _number(self, offset: int) -> int:
+        return int.from_bytes(self._data[offset : offset + 4], "little")
 
-    def _text(self, place: int) -> str:
-        return self._data[place : self._data.find(b"\0", place)].decode(errors="replace")
+    def _text(self, offset: int) -> str:
+        return self._data[offset : self._data.find(b"\0", offset)].decode(errors="replace")
 
 
 def _start_of_text(elf: Elf, table: int) -> int:
-    """Newer versions have it only in the description of the module, which begins with the address of the table."""
+    """Return the text address. Newer Go stores it only in the module data, which starts with the table's address."""
     data = (elf.sections.get(".go.module") or elf.sections[".noptrdata"]).data()
-    place = data.index(table.to_bytes(8, "little")) + _TEXT_IN_MODULE
-    return int.from_bytes(data[place : place + 8], "little")
+    offset = data.index(table.to_bytes(8, "little")) + _TEXT_IN_MODULE
+    return int.from_bytes(data[offset : offset + 8], "little")

@@ -1,4 +1,4 @@
-"""Names a stall point as the source code does, with the symbols and lines that its program has."""
+"""Describes a suspension point in source terms, using the program's symbols and line tables."""
 
 import re
 import subprocess
@@ -22,7 +22,7 @@ _OF_GO: Final = {
 
 
 def symbol_of(code: Code, point: CodePoint) -> str:
-    """A function without a symbol is named by its address."""
+    """Return the symbol of the point's function, or `file+address` if it has none."""
     return without_hash(point.function.name) or f"{code.path.name}+{point.function.start:#x}"
 
 
@@ -31,7 +31,7 @@ def function_of(code: Code, point: CodePoint) -> str:
 
 
 def place_of(code: Code, point: CodePoint) -> str:
-    """Such as: in `store` (kv.c:41), before `pthread_mutex_lock`."""
+    """Describe the point, for example: in `store` (kv.c:41), before `pthread_mutex_lock`."""
     function, line, inlined = _source(code, point)
     step = point.step if point.step in (ATOMIC, POINTER) else _OF_GO.get(point.step) or f"`{_short(point.step)}`"
     step += f" of `{inlined}`" if inlined and point.step == ATOMIC else ""
@@ -40,7 +40,7 @@ def place_of(code: Code, point: CodePoint) -> str:
 
 @cache
 def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
-    """The function, its file with the line, and the function of the standard library that is inlined there."""
+    """Return the point's function, its `file:line`, and the standard library function inlined there, if any."""
     address, symbol = point.address - point.is_after, symbol_of(code, point)
     if code.go:
         file = PurePath(code.go.file_of(point.function)).name
@@ -49,18 +49,18 @@ def _source(code: Code, point: CodePoint) -> tuple[str, str, str]:
     frames = _binutils("addr2line", "-fie", str(code.path), hex(address)) if has_lines else []
     inlined = ""
     for function, line in zip(frames[::2], frames[1::2], strict=False):
-        if (found := re.match(r".*:[1-9]\d*", line)) and not _FOREIGN_FILE.search(line):
-            return _short(function), PurePath(found[0]).name, _short(inlined)
+        if (match := re.match(r".*:[1-9]\d*", line)) and not _FOREIGN_FILE.search(line):
+            return _short(function), PurePath(match[0]).name, _short(inlined)
         inlined = function
     return _short(symbol), "", ""
 
 
 @cache
 def _short(symbol: str) -> str:
-    """The name without its parameters, the arguments of its templates, and the path of its package."""
+    """Demangle a symbol, and remove its parameters, template arguments and package path."""
     if not symbol.startswith(("_Z", "_R")):
         return re.sub(r"^[\w./-]*/", "", symbol)
-    is_rust = "$" in symbol  # c++filt knows such a symbol by its hash
+    is_rust = "$" in symbol  # c++filt recognizes a Rust symbol by its hash suffix.
     whole = without_hash(symbol).removesuffix("E") + "17h0123456789abcdefE" if is_rust else without_hash(symbol)
     name = "".join(_binutils("c++filt", "-pi", whole)) or symbol
     while (shorter := re.sub(r"(?<=\w)(::)?<[^<>]*>|\[abi:\w+\]|\(anonymous namespace\)::", "", name)) != name:
@@ -69,7 +69,7 @@ def _short(symbol: str) -> str:
 
 
 def _binutils(*command: str) -> list[str]:
-    """The lines of its output; none if it is not installed."""
+    """Run a tool and return its output lines, or no lines if it is not installed."""
     try:
         return subprocess.run(command, capture_output=True, errors="replace", check=False).stdout.splitlines()
     except OSError:
