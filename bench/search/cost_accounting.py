@@ -22,7 +22,7 @@ def work_of(result: RunResult) -> int:
 
 
 class Ledger:
-    """The work that each kind has had. A run that promises little counts as several."""
+    """Tracks the work of each strategy. Runs that are unlikely to find anything new are charged extra."""
 
     def __init__(
         self, kinds: Sequence[RunKind], tried: Collection[str], stalls: CoverageTable, *, is_application: bool
@@ -30,7 +30,7 @@ class Ledger:
         self.stalls = stalls
         self.runs: Counter[RunKind] = Counter()
         self.avoided: set[str] = set()
-        """The kinds and the sizes that do not suit the system."""
+        """The strategies and sizes that do not suit the system."""
         self.failures_of_walks: set[str] = set()
         self.kinds, self._tried = kinds, {*tried}
         self._weight_of_aimed = search_tuning.AIMED_IN_APPLICATIONS if is_application else 1
@@ -59,7 +59,7 @@ class Ledger:
             self.stalls.add(sites)
 
     def least_served(self, begun: dict[RunKind, int]) -> RunKind:
-        """The kind that is furthest behind its share, if the runs that have begun cost as much as those before them."""
+        """Return the strategy furthest behind its share. An unfinished run is assumed to cost as much as the last."""
 
         def work(kind: RunKind) -> float:
             so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
@@ -74,12 +74,15 @@ class Ledger:
             and self._weight_of_aimed == 1
             and not self._is_exhausted
         )
-        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny drawn runs would use up the user's --seeds.
+        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny random-fault runs would use up the user's --seeds.
             return "aimed"
         return min(kinds, key=work) if kinds else "drawn"
 
     def _has_run_out(self, sites: RunCoverage) -> bool:
-        """Whether an aimed run leaves little to try. The first run lacks some moves, and a site may be out of reach."""
+        """Return whether few crash points are left to try.
+
+        Early runs do not decide this, because the first omits some moves. Untried points may be unreachable.
+        """
         is_early = self.runs["aimed"] <= (search_tuning.FOR_UNTRIED_SITES if sites.untried else 1)
         return not is_early and len({*sites.tried} - self._tried) < (1 if sites.untried else search_tuning.FEW)
 

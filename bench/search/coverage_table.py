@@ -1,4 +1,4 @@
-"""The table of the sites that the runs of a system have seen and tried. It is kept in `runs/sites.json`."""
+"""Tracks the crash points and suspension points (*sites*) tried for each system, in `runs/sites.json`."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -33,16 +33,16 @@ class CoverageTable:
     unplaced: set[str] = field(default_factory=set)
     """The keys of the failures that it could not trace to a site."""
     rests: dict[str, float] = field(default_factory=dict)
-    """For a risky move or a family of faults, the number of runs after which the search may use it again."""
+    """For each suspended move or fault type, the run count at which the search may use it again."""
     runs: int = 0
 
     @property
     def avoided(self) -> set[str]:
-        """The risky moves and the families of faults that the next run does without."""
+        """The risky moves and fault types that the next run must not use."""
         return {name for name, until in self.rests.items() if self.runs < until}
 
     def take_stall_points(self) -> "CoverageTable":
-        """Move the stall points to a table of their own."""
+        """Remove the suspension points from this table, and return them as a new one."""
         points = [site for site in self.tried if kind_of(site) == STALL]
         return CoverageTable(Counter({site: self.tried.pop(site) for site in points}))
 
@@ -63,7 +63,7 @@ class _Stored(msgspec.Struct):
 
 
 def key_of(test: Test) -> str:
-    """Tests with the same key share a table. Another version of a program does too, so its new sites come first."""
+    """Return the key of the test's table. It omits the program version, so a new version's new sites come first."""
     return ", ".join(
         filter(None, (test.system, test.workload, pluralize(test.servers, "server"), variant(test.bug, test.options)))
     )

@@ -1,11 +1,11 @@
-"""The risky moves of the search. They reach rare code, but may also break a correct server.
+"""Classifies failures that follow a *risky move*, which reaches rare code but may also break a correct server.
 
-Skipped time ends a lease, and a large value may not fit into a column. So repeats weigh a failure after such a move:
+Skipping time can expire a lease, and a large value may not fit into a column. Reruns decide the outcome:
 
-    the run fails without the move too            a failure
-    the move alone gives the same failure         excused, and the user is told
-    no limit of the server can explain it         a failure
-    otherwise                                     unknown
+    the run also fails without the move      a failure
+    the move alone causes the failure        ignored, with a warning (but see `Risk.excuses_answers`)
+    no server limit can explain it           a failure
+    otherwise                                unknown
 """
 
 from collections.abc import Callable
@@ -28,13 +28,16 @@ Run = Callable[[Test], RunResult]
 
 @dataclass(frozen=True)
 class Risk:
-    """A risky move. `words` name it in a sentence, and `limit` is the reason why a correct server may mind it."""
+    """A risky move. `words` is its name in messages, and `limit` explains why a correct server may fail under it.
+
+    If the move alone causes an incorrect response, that is ignored with `excuses_answers`, and is otherwise unknown.
+    """
 
     name: str
     words: str
     limit: str
     advice: str
-    """How the user can settle a doubt."""
+    """How the user can resolve an unknown outcome."""
     excuses_answers: bool
     came_before_failure: Callable[[RunResult], bool]
     without: Callable[[Test], Test]
@@ -46,7 +49,7 @@ class Risk:
 
 @dataclass(frozen=True)
 class Weighed:
-    """`shown_by` is the run that shows the failure, or proves its excuse. `careful` is a repeat without the move."""
+    """`shown_by` is the run that demonstrates the outcome. `careful` is a rerun without the move."""
 
     outcome: Literal["failure", "excused", "unknown"]
     shown_by: RunResult
@@ -54,25 +57,25 @@ class Weighed:
 
 
 def weigh(result: RunResult, risk: Risk, run: Run) -> Weighed:
-    """Find out what a failure after a risky move means."""
+    """Classify a failure after a risky move, using control runs."""
     failure = failure_of(result)
     assert failure is not None
-    careful = run(risk.without(result.test))
-    if fails_alike(result, careful):
-        return Weighed("failure", careful, careful)
+    without_move = run(risk.without(result.test))
+    if fails_alike(result, without_move):
+        return Weighed("failure", without_move, without_move)
     alone = run(risk.alone(result))
     failures_alone = _all_failures(alone)
     if any(map(failure.is_related, failures_alone)):
-        is_excused = risk.excuses_answers or failure.kind != "answer"
-        return Weighed("excused" if is_excused else "unknown", alone, careful)
+        is_ignored = risk.excuses_answers or failure.kind != "answer"
+        return Weighed("excused" if is_ignored else "unknown", alone, without_move)
     if not failures_alone and not risk.may_be_limit(result, alone, run):
-        return Weighed("failure", result, careful)
+        return Weighed("failure", result, without_move)
     for _ in range(OTHER_SEEDS):
-        if not careful.found_by:
-            careful = run(replace(careful.test, seed=careful.test.seed + 1))
-    if fails_alike(result, careful):
-        return Weighed("failure", careful, careful)
-    return Weighed("unknown", result, careful)
+        if not without_move.found_by:
+            without_move = run(replace(without_move.test, seed=without_move.test.seed + 1))
+    if fails_alike(result, without_move):
+        return Weighed("failure", without_move, without_move)
+    return Weighed("unknown", result, without_move)
 
 
 def faults_before_failure(result: RunResult) -> list[Effect]:
@@ -83,20 +86,20 @@ def faults_before_failure(result: RunResult) -> list[Effect]:
 
 
 def aim_of(test: Test) -> Aim:
-    """The aim of an aimed test."""
+    """Return the test's crash-point parameters, which must exist."""
     assert test.plan is not None
     assert test.plan.aim is not None
     return test.plan.aim
 
 
 def with_aim(test: Test, **changes: object) -> Test:
-    """An aimed test with changes to its aim."""
+    """Return the test with changed crash-point parameters."""
     assert test.plan is not None
     return replace(test, plan=replace(test.plan, aim=replace(aim_of(test), **changes)))
 
 
 def _all_failures(control: RunResult) -> list[Failure]:
-    """A run that has only skipped time excuses its own crashes. In a control, they count too."""
+    """Return a control run's failures, including crashes that it ignored because they followed a time skip."""
     crashes = [replace(each, excuse="") for each in control.record.crashes]
     return [*failures_of(control), *inner_failures(crashes, ())]
 
@@ -109,7 +112,7 @@ def _skips(result: RunResult) -> int:
 
 
 def _without_skips(test: Test) -> Test:
-    """The move `wait` keeps the times and the numbers of all faults. So a server without timers has the same run."""
+    """Replace skips with `wait`, which preserves fault times and ids. A server without timers then runs identically."""
     return with_aim(test, moves=tuple("wait" if move == "idle" else move for move in aim_of(test).moves))
 
 

@@ -1,10 +1,11 @@
-"""Shares the work of a search among its strategies. A search asks for the `next_test`, and lets it `learn`.
+"""Divides a search among its strategies. The caller plans a run with `next_test`, and reports its result to `learn`.
 
-The next run is of the kind that is furthest behind its share. Work is counted and not timed, and each run learns from
-a fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
+The next run uses the strategy (*kind*) that is furthest behind its share. Work is counted, not timed, and each run
+depends on a fixed set of earlier runs. A search is therefore reproducible on any machine and with any number of
+workers.
 
-Runs with certain fixed numbers are independent: they have random faults whatever the earlier results are. Idle workers
-start them ahead of their turn, which changes the order of the runs but not their plans.
+Runs with certain fixed numbers are *independent*: they use random faults regardless of earlier results. Idle workers
+start them early, which changes the order of the runs but not their plans.
 """
 
 from collections.abc import Collection, Sequence
@@ -26,14 +27,14 @@ from .strategies import STRATEGIES
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
-    """The kinds of runs that apply to a test, in the order in which a search begins with them."""
+    """Return the strategies that apply to a test, in the order in which a search starts them."""
     return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test))
 
 
 class Scheduler:
-    """The runs of one test, numbered from 0. `fixed` names fields that the user has given, perhaps as their defaults.
+    """Plans the runs of one test, numbered from 0. `fixed` names the fields that the user set, even to a default.
 
-    `table` has the sites that earlier searches have tried, and gets those of this one.
+    `table` has the points that earlier searches tried, and is updated by this one.
     """
 
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: CoverageTable, fixed: Collection[str] = ()) -> None:
@@ -48,7 +49,7 @@ class Scheduler:
         self._ended: dict[int, tuple[int, RunCoverage]] = {}
 
     def is_ready(self, number: int) -> bool:
-        """Whether the runs have ended from which this one learns."""
+        """Return whether all runs that this run's plan depends on have ended."""
         if self._is_independent(number):
             return True
         if not all(each in self._ended for each in range(self._ledger.runs.total(), _known_to(number))):
@@ -68,7 +69,7 @@ class Scheduler:
         return STRATEGIES[kind].next_turn(test, state)
 
     def learn(self, number: int, work: int, sites: RunCoverage) -> None:
-        """A run has ended, now or in an earlier sitting of its campaign."""
+        """Record a finished run, which may be from before the campaign was resumed."""
         self._ended[number] = work, replace(sites, seen=(), operations=(), interrupted=())
 
     def final_table(self, last: float) -> CoverageTable:
@@ -84,7 +85,7 @@ class Scheduler:
         return self._table
 
     def _kind_of(self, number: int) -> RunKind:
-        """A resumed campaign decides the kinds of its earlier runs again, and comes to the same ones."""
+        """Return a run's strategy. A resumed campaign recomputes the same strategies for its earlier runs."""
         if self._is_independent(number):
             return "drawn"
         ledger = self._ledger
@@ -109,7 +110,7 @@ class Scheduler:
         return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())
 
     def _teachers(self) -> list[int]:
-        """The aimed runs that the table still needs for the latest one. The first runs wait for all before them."""
+        """Return the crash-point runs to add to the table before the latest is planned. Early runs need all of them."""
         earlier = len(self._runs["aimed"]) - 1
         return self._runs["aimed"][self._table.runs : earlier - earlier // search_tuning.OVERLAP]
 

@@ -1,4 +1,4 @@
-"""The base of aimed runs, walks and stall runs. It holds a failure during its repeats, and keeps the best run."""
+"""The base class for crash-point, churn and suspension runs. It keeps a failure saved while reruns examine it."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator
@@ -24,18 +24,18 @@ from .risky_settings import Run
 from .run_coverage import sites_of
 
 PROOFS: Final = "excused"
-"""The folder in `runs/` for the runs that prove an excuse, or show a failure that is in doubt."""
+"""The folder in `runs/` for runs that justify ignoring a failure, or that show a doubtful one."""
 LOCALIZATION_SECONDS: Final = 60.0
-"""The CPU time for all repeats that look for the place of one failure."""
+"""The CPU time limit for all reruns that localize one failure."""
 QUOTED: Final = 200
-"""So many characters of a failure's sentence stand in its excuse."""
+"""The maximum number of characters of a failure message to quote in a warning."""
 
 
 class SearchRun(ABC):
-    """`result` and `sites` are always the best that is known, so an interrupt or an error in a step loses nothing.
+    """`result` and `sites` always hold the best known outcome, so an interrupt or an error loses nothing.
 
-    `run` makes the first run, and the `investigation` all reruns of a failure.
-    A failure is stored in `folder`, if there is one, and `tell` gets it before any repeat.
+    `run` performs the first run, and `investigation` all reruns. Before any rerun, a failure is passed to `tell`, and
+    saved in `folder` if there is one.
     """
 
     effort = SearchCost("aimed")
@@ -59,14 +59,14 @@ class SearchRun(ABC):
 
     @abstractmethod
     def judge(self, test: Test) -> None:
-        """Run the test, and decide its grade. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
+        """Run the test, and decide its verdict. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
 
     @abstractmethod
     def find_place(self, unplaced: Collection[str]) -> None:
-        """Blame a part of the run for its failure, unless the failure's key is among these."""
+        """Localize the failure, unless its key is in `unplaced`."""
 
     def keep(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
-        """Repeat a run that did not pass in a directory, for its logs and its story. It replaces the stored run."""
+        """Rerun a run that did not pass to record its logs and trace, and replace the saved run with it."""
         if self._folder is None or self._stored is None or self.result.grade == "interrupted":
             return
         if self.result.was_stopped:
@@ -81,14 +81,14 @@ class SearchRun(ABC):
             self._hold(self.result, f"logs and trace were not saved: {saved.reason}")
 
     def _counted(self, first: RunResult) -> RunResult:
-        """The search learns from the first run, whichever repeat becomes the result."""
+        """Record coverage and work from the first run, even if a rerun later becomes the result."""
         self.sites = replace(sites_of(first) or RunCoverage(), avoided=self.sites.avoided)
         self.effort = replace(self.effort, work=work_of(first))
         return first
 
     @contextmanager
     def _blaming(self) -> Iterator[None]:
-        """A block of repeats that ends when its time is over. The result is then the run that was held last."""
+        """Limit the CPU time of localization. On timeout, keep the latest result and add a warning."""
         try:
             with self._investigation.localizing(LOCALIZATION_SECONDS):
                 yield
@@ -107,7 +107,7 @@ class SearchRun(ABC):
         self._take(result)
 
     def _hold_until_control(self, result: RunResult) -> None:
-        """Hold a failure that a choice of the search may still explain."""
+        """Save a failure provisionally, because a control run may show that the search's own settings caused it."""
         self._hold(changed(result, record=replace(result.record, doubts=("control-pending",))), UNWEIGHED)
 
     def _ignore(self, explanation: str) -> None:
@@ -128,7 +128,7 @@ class SearchRun(ABC):
         self.sites = replace(self.sites, avoided=(*self.sites.avoided, name))
 
     def _shown(self, result: RunResult) -> str:
-        """The command that shows a run."""
+        """Save a run under `PROOFS` if there is a folder, and return the command that reproduces it."""
         if self._folder is not None:
             result = store(result, run_path(self._folder.parent, PROOFS, result.test))
         return result.record.command

@@ -1,4 +1,4 @@
-"""The operations, keys, servers and clients that a search chooses for a run, unless the user has given them."""
+"""Chooses the *sizes* of a run, such as its numbers of operations, keys and servers, unless the user has set them."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -30,7 +30,7 @@ def with_usual(test: Test, names: Collection[str]) -> Test:
 
 
 def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
-    """The first drawn runs of programs are short. An application's are not, because it needs long faults."""
+    """Shorten the first random-fault runs of external programs. Applications are exempt: they need long faults."""
     system, workload = resolve(test)
     operations = search_tuning.FIRST_OPERATIONS * (earlier + 1)
     is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
@@ -39,7 +39,7 @@ def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, 
 
 
 def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
-    """A walk has many keys, unless the system has only one. Some later walks have more servers."""
+    """Choose sizes for quorum churn: many keys unless the test has only one, and more servers in some later runs."""
     if not resolve(test)[0].fault_model.traced:
         return _of_node_walk(test, earlier, fixed)
     sizes = {"keys": search_tuning.KEYS} if "keys" not in fixed and 1 < test.keys < search_tuning.KEYS else {}

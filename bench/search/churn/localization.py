@@ -1,4 +1,4 @@
-"""Finds the few scenes that the failure of a walk needs."""
+"""Reduces a failing quorum churn run to the few steps that its failure requires."""
 
 from collections.abc import Callable
 
@@ -11,9 +11,9 @@ from ...shrinking.churn_passes import shorter_walks
 
 
 def blame_scenes(investigation: Investigation, tell: Callable[[RunResult], None] = lambda _: None) -> RunResult:
-    """The shortest walk that fails as the subject did, as far as a limited number of repeats finds it.
+    """Return the shortest churn run with the same failure that the rerun budget can find.
 
-    `tell` gets each shorter walk, so that an interrupt loses none.
+    `tell` is called with each improvement, so that an interrupt loses no progress.
     """
     tried: set[tuple[Plan | None, int]] = set()
     result, budget = investigation.subject, search_tuning.BLAMED_SCENES
@@ -22,9 +22,9 @@ def blame_scenes(investigation: Investigation, tell: Callable[[RunResult], None]
         if test is None:
             break
         tried.add((test.plan, test.seed))
-        repeat = investigation.rerun(test)
-        budget -= len(repeat.plan.walk) + search_tuning.SCENES_OF_START
-        if investigation.is_reproduction(repeat):
-            result = repeat
+        rerun = investigation.rerun(test)
+        budget -= len(rerun.plan.walk) + search_tuning.SCENES_OF_START
+        if investigation.is_reproduction(rerun):
+            result = rerun
             tell(result)
     return result

@@ -1,6 +1,7 @@
-"""Draws the scenes of a walk for Python nodes and asyncio services.
+"""Generates quorum churn steps (`Scene`) for Python nodes and asyncio services.
 
-Consecutive scenes share a style, because a deep bug usually needs the same kind of step several times in a row.
+Consecutive steps share a *style*, a set of probabilities, because a deep bug usually needs the same kind of step
+several times in a row.
 """
 
 from collections.abc import Collection, Iterator
@@ -16,7 +17,7 @@ from splitbrain.nemesis.scene import Ending, Rule, Scene
 def node_scenes(
     families: Collection[str], servers: int, random: Random, *, has_message_classes: bool
 ) -> Iterator[Scene]:
-    """An endless walk in a group of this many servers that uses only these fault families."""
+    """Yield endless steps for a group of this many servers, using only these fault types."""
     rules: list[Rule] = ["none"]
     if has_message_classes:
         rules += [rule for rule, family in search_tuning.RULE_FAMILIES.items() if family in families]
@@ -47,17 +48,19 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
 
 def _mixed_style(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
     """Add kills, pauses and restarts, also of followers."""
-    ways = {way: weight for way, weight in random.choice(search_tuning.WAYS).items() if way in families}
+    fault_weights = {
+        fault_type: weight for fault_type, weight in random.choice(search_tuning.WAYS).items() if fault_type in families
+    }
     restarts = random.choice(search_tuning.NODE_RESTARTS) if "kill" in families else 0
     follower_leaves = random.choice(search_tuning.FOLLOWER_LEAVES)
     keeps_key = random.random() < search_tuning.KEEPS_KEY
     for scene in _plain_style(random.choice(search_tuning.ENDINGS), servers, random):
-        way = weighted(ways, random)
-        has_restart = way == "partition" and random.random() < restarts
+        fault_type = weighted(fault_weights, random)
+        has_restart = fault_type == "partition" and random.random() < restarts
         yield replace(
             scene,
             leaves="follower" if random.random() < follower_leaves else "leader",
-            by=way,
+            by=fault_type,
             restarts=weighted(search_tuning.RESTARTED, random) if has_restart else "nobody",
             keeps_key=keeps_key,
         )

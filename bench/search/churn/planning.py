@@ -1,4 +1,4 @@
-"""Draws the scenes of a walk."""
+"""Plans a quorum churn run (a *walk*) by generating its steps (`Scene`)."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator
@@ -28,10 +28,10 @@ from .variations import with_variations
 
 
 def is_store(test: Test) -> bool:
-    """Whether the system is searched as a store, and not as an application.
+    """Return whether to search the system as a store, rather than as an application.
 
-    A lone primary or gateway gives a system the faults of an application. With a bundled workload and without checks of
-    its own, it is a store all the same.
+    A single primary or gateway gives a system the application fault model. It still counts as a store if it uses a
+    bundled workload and defines no `checks`.
     """
     system, _ = resolve(test)
     has_checks = system.database is not None and defines(system.database, "checks")
@@ -39,7 +39,7 @@ def is_store(test: Test) -> bool:
 
 
 def can_walk(test: Test) -> bool:
-    """Whether a group of servers may be cut, and its majority should go on."""
+    """Return whether quorum churn applies: a group may be partitioned, and its majority should keep serving."""
     if not leaves_faults_open(test) or not (is_traced(test) or _suits_node_walks(test)):
         return False
     has_failovers = resolve(test)[0].fault_model.failover != 0
@@ -47,24 +47,24 @@ def can_walk(test: Test) -> bool:
 
 
 def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
-    """The test with the plan of a walk of so many scenes, within one group. Walks of nodes always have triggers."""
+    """Give the test a churn plan of `scenes` steps within one group. Steps for Python nodes always use triggers."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
     model, random = resolve(test)[0].fault_model, stream(test.seed, "nemesis", "walk")
     if model.traced and has_triggers:
-        drawn = _triggered_scenes(size, random)
+        steps = _triggered_scenes(size, random)
     elif model.traced:
-        drawn = _scenes(_families(test), size, random)
+        steps = _scenes(_families(test), size, random)
     else:
         families = _families(test)
-        drawn = node_scenes(families, size, random, has_message_classes=not model.sockets)
+        steps = node_scenes(families, size, random, has_message_classes=not model.sockets)
         if test.rules.varies_node_search:
-            drawn = with_variations(drawn, families, size, test.seed, has_message_classes=not model.sockets)
-    walk = tuple(replace(scene, group=group) for scene in islice(drawn, scenes))
+            steps = with_variations(steps, families, size, test.seed, has_message_classes=not model.sockets)
+    walk = tuple(replace(scene, group=group) for scene in islice(steps, scenes))
     return replace(test, plan=Plan((), Outline(test.time), walk=walk))
 
 
 def _suits_node_walks(test: Test) -> bool:
-    """A walk sends its own reads and writes, so it needs a workload of keys whose length the user has left open."""
+    """Churn sends its own reads and writes, so it needs a key-based workload, and no fixed run length or rate."""
     if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(given(test)):
         return False
     if is_users(test.workload):  # It may rely on the order of its requests.
@@ -112,7 +112,7 @@ def _triggered_scenes(servers: int, random: Random) -> Iterator[Scene]:
 
 @dataclass(frozen=True)
 class _Style:
-    """The chances of some scenes in a row (search_tuning.py)."""
+    """The probabilities and limits that several consecutive steps share (see search_tuning.py)."""
 
     cuts_short: float
     restarts: float
@@ -129,7 +129,11 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
         style = _Style(
             cuts_short=random.choice(search_tuning.CUTS_SHORT),
             restarts=random.choice(search_tuning.RESTARTS),
-            ways={way: weight for way, weight in random.choice(search_tuning.WAYS).items() if way in families},
+            ways={
+                fault_type: weight
+                for fault_type, weight in random.choice(search_tuning.WAYS).items()
+                if fault_type in families
+            },
             writes=random.choice(search_tuning.WRITES),
             floods=random.choice(search_tuning.FLOODS),
             stranded=random.choice(search_tuning.STRANDED),
@@ -143,20 +147,20 @@ def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator
             yield scene
 
 
-def _scene(style: _Style, before: Scene | None, followers: int, random: Random) -> Scene:
+def _scene(style: _Style, previous: Scene | None, followers: int, random: Random) -> Scene:
     """`followers` is the number of followers in a smallest majority."""
-    if random.random() < _chance_to_cut_short(style, before):
+    if random.random() < _chance_to_cut_short(style, previous):
         writes, packets = 0, round(random.triangular(1, search_tuning.ELECTION_PACKETS * followers))
     else:
         writes = search_tuning.FLOOD if random.random() < style.floods else random.randint(1, style.writes)
         packets = random.randint(1, search_tuning.WRITE_PACKETS * followers)
-    way = weighted(style.ways, random)
+    fault_type = weighted(style.ways, random)
     return Scene(
         writes=writes,
         packets=packets,
         leaves="leader" if random.random() < search_tuning.LEADER_LEAVES ** (followers**2) else "follower",
-        by=way,
-        stranded=random.randint(1, style.stranded) if style.stranded and way == "partition" else 0,
+        by=fault_type,
+        stranded=random.randint(1, style.stranded) if style.stranded and fault_type == "partition" else 0,
         returns=random.choice(("first", "last")) if followers > 1 else "first",
         keeps_key=style.keeps_key,
     )

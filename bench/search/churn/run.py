@@ -1,10 +1,12 @@
-"""One walk with its repeats. A system may not suit the sizes that the search has chosen, or walks at all:
+"""Runs one quorum churn test with its reruns.
 
-it does not start with these sizes             the walk gets the usual sizes
-it fails without faults, only with these       excused, and the same
-the walk tests too little, and all recovers    drawn faults take its place
+The system may not support the sizes that the search chose (see sizes.py), or churn at all:
 
-The user is told each time, and the search goes on without that choice.
+- If it does not start, the run is retried with a default size.
+- If it fails without faults, and only with the chosen sizes, the failure is ignored and the run is retried likewise.
+- If the run is inconclusive but the system recovers, a run with random faults replaces it.
+
+In each case the user gets a warning, and the search stops making that choice.
 """
 
 from collections.abc import Collection
@@ -27,11 +29,11 @@ from ..sizes import with_usual
 from .localization import blame_scenes
 
 CHOICES: Final = ("servers", "keys", "clients")
-"""The sizes that a system may mind, the likeliest first."""
+"""The sizes that a system may not support, the most likely first."""
 
 
 class WalkRun(SearchRun):
-    """`effort` begins with the sizes that the search has chosen, and loses those that it gives up."""
+    """`effort.sizes` starts as the sizes that the search chose. Sizes are removed when they prove unsupported."""
 
     def judge(self, test: Test) -> None:
         choices = [name for name in CHOICES if name in dict(self.effort.sizes)]
@@ -66,16 +68,16 @@ class WalkRun(SearchRun):
         return super()._counted(first)
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
-        """A run without faults that fails as the walk did, if one with the usual sizes passes."""
-        failure, calm = failure_of(self.result), _without_faults(test)
-        proof = self._investigation.control(calm)
+        """Return a fault-free run with a related failure, provided that the same test passes with the default sizes."""
+        failure, fault_free = failure_of(self.result), _without_faults(test)
+        proof = self._investigation.control(fault_free)
         if failure is None or not any(map(failure.is_related, failures_of(proof))):
             return None
-        usual = self._investigation.rerun(with_usual(calm, dict(self.effort.sizes)))
+        usual = self._investigation.rerun(with_usual(fault_free, dict(self.effort.sizes)))
         return proof if usual.grade == "valid" else None
 
-    def _give_up(self, name: str, test: Test, sentence: str, shown: str) -> Test:
-        """The test with the usual value of a size."""
+    def _give_up(self, name: str, test: Test, sentence: str, replay_command: str) -> Test:
+        """Report an unsupported size, avoid it from now on, and return the test with its default value."""
         chosen = dict(self.effort.sizes)
         names = chosen.keys() & ({"servers", "clients"} if name == "servers" else {name})
         usual = with_usual(test, names)
@@ -83,13 +85,13 @@ class WalkRun(SearchRun):
         self._avoid(name)
         self._ignore(
             f"{truncate_text(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
-            f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {shown}"
+            f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {replay_command}"
         )
         return usual
 
     def _replace(self, walk: RunResult) -> None:
-        drawn = replace(with_usual(walk.test, dict(self.effort.sizes)), plan=None)
-        is_larger = drawn.servers != walk.test.servers
+        random_test = replace(with_usual(walk.test, dict(self.effort.sizes)), plan=None)
+        is_larger = random_test.servers != walk.test.servers
         self._avoid("servers" if is_larger else "walk")
         dropped = f"runs with {walk.test.servers} servers" if is_larger else "quorum churn"
         self._notes.append(
@@ -97,7 +99,7 @@ class WalkRun(SearchRun):
             f"continues without {dropped}. Reproduce: {self._shown(walk)}"
         )
         self.effort = SearchCost("drawn")
-        self._hold(self._counted(self._run(drawn)))
+        self._hold(self._counted(self._run(random_test)))
 
     def _advice(self, result: RunResult) -> tuple[str, ...]:
         test = result.test
@@ -114,7 +116,7 @@ def _without_faults(test: Test) -> Test:
 
 
 def has_tested_little(result: RunResult) -> bool:
-    """A system that does not serve after the walk is no such case: that grade stands."""
+    """Return whether the run is inconclusive although the system recovered. Without recovery, the verdict stands."""
     healed_at = result.record.healed_at
     if result.grade not in ("vacuous", "inert") or healed_at is None:
         return False

@@ -1,8 +1,8 @@
-"""Finds the aimed faults that a failure needs, by repeats of its run. The last fault before it is only a suspect.
+"""Finds the crash point that a failure requires. The last fault before the failure is only a suspect.
 
-no aimed fault      If the moves alone fail, the failure has no place.
-the suspect alone   If that fails, its site is the place.
-the first n faults  Otherwise the smallest n that fails names the next suspect.
+1. Rerun without crash-point faults. If the moves alone fail (see planning.py), the failure has no crash point.
+2. Rerun with only the suspect. If that fails, it is the crash point.
+3. Otherwise bisect for the shortest failing prefix of the faults. Its last fault is the next suspect.
 """
 
 from collections.abc import Callable, Sequence
@@ -25,18 +25,18 @@ Failing = Callable[..., RunResult | None]
 
 
 def blame(investigation: Investigation, tell: Callable[[RunResult], None]) -> RunResult:
-    """The simplest aimed run that fails as the subject did. Its aim names the place, if the failure has one.
+    """Return the simplest run found with the same failure. Its `Aim.blamed` names the crash point, if there is one.
 
-    `tell` gets each shorter run on the way, so that an early end loses none.
+    `tell` is called with each shorter run, so that stopping early loses no progress.
     """
     result = investigation.subject
-    # A repeat that skipped more time than the run could fail at a deadline, and so hide the bug.
+    # A rerun that skipped more time than the original could fail at a deadline, and so hide the bug.
     test = result.test if SKIPPED_TIME.came_before_failure(result) else SKIPPED_TIME.without(result.test)
 
     def failing(**changes: object) -> RunResult | None:
         return investigation.reproduces(with_aim(test, **changes))
 
-    # The control has a power failure at no particular point, if the run has any at points.
+    # If crash points use power failures, the control run gets a power failure that targets no point.
     blackout: tuple[Move, ...] = ("blackout",) if aim_of(test).at_syncs == "power" else ()
     all_moves = tuple(dict.fromkeys((*aim_of(test).moves, *blackout)))
     control = failing(most=0, tried=(), spared=(), moves=all_moves)
@@ -44,9 +44,9 @@ def blame(investigation: Investigation, tell: Callable[[RunResult], None]) -> Ru
 
 
 def family_of_last_move(result: RunResult) -> str:
-    """The family of the move in or after which the run has failed; "" if there was none.
+    """Return the fault type of the move during or after which the run failed, or "" if there was none.
 
-    A move may have several faults, such as kills during a partition. The one that began first stands for it.
+    A move may have several faults, such as kills during a partition. The earliest active one represents it.
     """
     failure = failure_of(result)
     begun = [each for each in faults_before_failure(result) if each.place is None]
@@ -57,7 +57,7 @@ def family_of_last_move(result: RunResult) -> str:
     return next(active, begun[-1]).family
 
 
-def _with_place(result: RunResult, failing: Failing, tell: Callable[[RunResult], None]) -> RunResult:
+def _with_place(result: RunResult, failing: Failing, on_progress: Callable[[RunResult], None]) -> RunResult:
     faults = _aimed_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
@@ -70,7 +70,7 @@ def _with_place(result: RunResult, failing: Failing, tell: Callable[[RunResult],
         count = next((each for each in likeliest if passes < each < fails), (passes + fails) // 2)
         if (shorter := failing(most=count)) is not None:
             fails, result = count, shorter
-            tell(result)
+            on_progress(result)
         else:
             passes = count
     alone = None if fails == guess else _alone(faults[:fails], failing)
@@ -78,7 +78,7 @@ def _with_place(result: RunResult, failing: Failing, tell: Callable[[RunResult],
 
 
 def _alone(faults: Sequence[Effect], failing: Failing) -> RunResult | None:
-    """The run that stops a server only at the site of the last of these faults, if it fails."""
+    """Rerun with faults only at the suspected crash points. Return the first run that fails, or None."""
     for sites in _suspects(faults):
         result = failing(only=sites, most=len(sites), tried=(), spared=())
         if result is not None:
@@ -88,7 +88,11 @@ def _alone(faults: Sequence[Effect], failing: Failing) -> RunResult | None:
 
 
 def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
-    """The site of the last fault. If it hit a recovery from the fault before: that one's site, and then both."""
+    """Return the combinations of crash points to try.
+
+    Usually that is only the last fault's point. If that fault interrupted the recovery from the previous one, try the
+    previous point, and then both.
+    """
     *earlier, last = (each.place for each in faults if each.place)
     if last.in_recovery and earlier and last.server in faults[-2].targets:
         return [(earlier[-1].site,), (earlier[-1].site, last.site)]
@@ -96,7 +100,7 @@ def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
 
 
 def _blaming(result: RunResult, sites: tuple[str, ...]) -> RunResult:
-    """The result as a run with this blame in its aim would give it."""
+    """Record these crash points as the cause in the result's plan and record, without rerunning."""
     test = with_aim(result.test, blamed=sites)
     assert test.plan is not None
     record = replace(with_place(result.record, len(sites)), command=command(test))

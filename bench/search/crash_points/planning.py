@@ -1,4 +1,7 @@
-"""Gives a test the plan of an aimed run, from what earlier runs have tried."""
+"""Plans a crash-point injection run from the points that earlier runs have tried.
+
+An `Aim` holds the parameters of such a run. Its *moves*, such as deposing the leader, drive servers into rare code.
+"""
 
 from typing import Final
 
@@ -27,7 +30,7 @@ NEEDS: Final[dict[Move, tuple[str, ...]]] = {
     "blackout": ("power",),
     "depend": ("partition", "kill"),
 }
-"""The families of faults that each move uses."""
+"""The fault types that each move uses."""
 
 
 def leaves_faults_open(test: Test) -> bool:
@@ -49,7 +52,7 @@ def may_choose_faults(test: Test) -> bool:
 
 
 def first_aim(test: Test) -> Aim | None:
-    """The aim of a test about which nothing is known yet. None if its faults are chosen, or cannot be aimed."""
+    """Return the initial crash-point parameters, or None if the test's faults are fixed or cannot target points."""
     if not may_choose_faults(test):
         return None
     system, workload = resolve(test)
@@ -70,7 +73,7 @@ def first_aim(test: Test) -> Aim | None:
 
 
 def aimed(test: Test, first: Aim, table: CoverageTable) -> Test:
-    """The test with an aim at the sites that the table lacks. After the first run, the moves are shuffled."""
+    """Give the test a plan that targets the least-tried crash points. After the first run, shuffle the moves."""
     left_out = table.avoided - {*(() if first.at_changes else MAY_REST)}  # Without kills, nothing would be left.
     moves = [move for move in first.moves if left_out.isdisjoint(NEEDS.get(move, ()))]
     if table.runs:

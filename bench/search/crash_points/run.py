@@ -1,4 +1,4 @@
-"""One aimed run with its repeats: run it, hold its failure, weigh the risky moves, blame a place, and keep the run."""
+"""Runs one crash-point test, checks whether a risky move explains its failure, and localizes the crash point."""
 
 from collections.abc import Collection
 from dataclasses import replace as changed
@@ -18,7 +18,7 @@ from .localization import blame, family_of_last_move
 
 
 class AimedRun(SearchRun):
-    """Its `sites` also tell the search of the place of a failure, and of the risky moves to avoid."""
+    """Its `sites` also report the failure's crash point and the risky moves that the search should avoid."""
 
     def judge(self, test: Test) -> None:
         result = self._counted(self._first(test))
@@ -58,7 +58,7 @@ class AimedRun(SearchRun):
         )
 
     def _first(self, test: Test) -> RunResult:
-        """The run of the test; with small values if the system does not work with large ones."""
+        """Run the test, falling back to small values if the system does not work with large ones."""
         if not aim_of(test).enlarges_values:
             return self._run(test)
         try:
@@ -72,11 +72,11 @@ class AimedRun(SearchRun):
             self._notes.append("a run with large values was inconclusive, so the search continues with small values")
         return self._run(LARGE_VALUES.without(test))
 
-    def _excuse(self, risk: Risk, sentence: str, shown: str) -> None:
+    def _excuse(self, risk: Risk, sentence: str, replay_command: str) -> None:
         self._avoid(risk.name)
         self._ignore(
             f"{truncate_text(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
-            f"The search continues without {risk.words}. Reproduce: {shown}"
+            f"The search continues without {risk.words}. Reproduce: {replay_command}"
         )
 
     def _doubted(self, risk: Risk, result: RunResult, shown_by: RunResult) -> RunResult:

@@ -1,11 +1,14 @@
-"""Finds the stall point that a failure needs, by repeats of its run.
+"""Finds the suspension point that a failure requires. A *stall* is one suspension of a thread, at a *site*.
 
-no stall            If the other faults alone fail, the failure has no stall point.
-a suspect alone     Threads stand only at one point, and at most of its visits. If that fails, the point is the place.
-the first n stalls  The first suspects are the stalls around the failure. The smallest n that fails names the next.
-several suspects    A race may need two threads to stand. If the likeliest points fail together, they are thinned out.
-other points        A thread that stands with a lock lines up others, and these then race elsewhere. So if no operation
-                    has overtaken the stall, or no suspect fails, further runs look for a stall that is overtaken.
+These reruns are used:
+
+- No stalls. If the other faults alone fail, the failure has no suspension point.
+- One suspect. Threads are suspended only at that site, on most visits. If this fails, it is the race location.
+- The first n stalls. The initial suspects are the stalls near the failure. The smallest failing n gives the next.
+- Several suspects. A race may need two suspended threads. If the likeliest sites fail together, the set is reduced.
+- Other sites. A thread suspended with a lock makes others queue, and they then race elsewhere. A stall is *overtaken*
+  if an operation starts and completes during it. If the stall was not overtaken, or no suspect fails, further runs look
+  for one that is.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -37,26 +40,30 @@ NOT_OVERTAKEN: Final = (
 
 
 def blame_stalls(investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
-    """Give `tell` each simpler run that fails as the subject did. The last has the place, if the failure has one."""
+    """Call `tell` with each simpler run that has the same failure. The last names the race location, if found."""
     result = investigation.subject
     if not _stalls(result):
         return
-    blame = _Blame(result, investigation, tell)
-    is_placed = blame.fails_at_one(_suspects(result), search_tuning.FIRST_SUSPECTS)  # This makes the control cheaper.
-    if blame.fails(_without_stalls(blame.result)):
+    localizer = _Blame(result, investigation, tell)
+    is_localized = localizer.fails_at_one(
+        _suspects(result), search_tuning.FIRST_SUSPECTS
+    )  # This makes the control cheaper.
+    if localizer.fails(_without_stalls(localizer.result)):
         return
-    if not is_placed:
-        blame.drop_later_stalls()
-        suspects = list(_last_stalls(blame.result))
-        is_placed = blame.fails_at_one(suspects, search_tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)
-    if is_placed:
-        blame.drop_needless_kills()
-        blame.drop_later_stalls()
-        if _is_in_window(blame.result):
-            tell(_blaming(blame.result))
+    if not is_localized:
+        localizer.drop_later_stalls()
+        suspects = list(_last_stalls(localizer.result))
+        is_localized = localizer.fails_at_one(suspects, search_tuning.LAST_SUSPECTS) or localizer.fails_at_several(
+            suspects
+        )
+    if is_localized:
+        localizer.drop_needless_kills()
+        localizer.drop_later_stalls()
+        if _is_in_window(localizer.result):
+            tell(_blaming(localizer.result))
             return
-        tell(_blaming(blame.result, NOT_OVERTAKEN))
-    racing = _behind_lock(result, _sites(_stalls(blame.result)) if is_placed else [], investigation)
+        tell(_blaming(localizer.result, NOT_OVERTAKEN))
+    racing = _behind_lock(result, _sites(_stalls(localizer.result)) if is_localized else [], investigation)
     if racing is not None:
         tell(_blaming(racing))
 
@@ -68,16 +75,16 @@ class _Blame:
         self._cleared: set[str] = set()
 
     def fails(self, test: Test) -> bool:
-        """A failed run becomes the result."""
-        repeat = self._investigation.reproduces(test, in_race=True)
-        if repeat is None:
+        """Rerun, and adopt the run as the result if it reproduces the failure."""
+        rerun = self._investigation.reproduces(test, in_race=True)
+        if rerun is None:
             return False
-        self.result = repeat
-        self._tell(repeat)
+        self.result = rerun
+        self._tell(rerun)
         return True
 
     def fails_at_one(self, suspects: Iterable[Effect], most: int) -> bool:
-        """Whether stalls at one of the first sites of these suspects repeat the failure."""
+        """Try up to `most` untried sites of the suspects individually. Return whether one reproduces the failure."""
         for site in islice((each for each in _sites(suspects) if each not in self._cleared), most):
             if self._fails_at([site]):
                 return True
@@ -95,12 +102,12 @@ class _Blame:
         return True
 
     def drop_needless_kills(self) -> None:
-        """Otherwise the place would name a kill for a race in memory."""
+        """Retry without kills, so that an in-memory race is not attributed to a kill."""
         if any(any(kills_during(each, self.result.record.effects)) for each in _stalls(self.result)):
             self.fails(with_stalls(self.result.test, endings=()))
 
     def drop_later_stalls(self) -> None:
-        """Afterwards the run fails with its last stall, and not without it. All before that stall stays the same."""
+        """Bisect for the shortest failing prefix of the stalls. The run is unchanged up to the last of them."""
         stalls = _stalls(self.result)
         passes, fails = 0, len(stalls)
         guesses = [stalls.index(each) + more for each in _suspects(self.result)[:1] for more in (1, 0)]
@@ -121,56 +128,56 @@ class _Blame:
 
 
 def _behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
-    """A run that fails with stalls at one point in the window of the race."""
+    """Try other seeds without the sites that may hold a lock, to find a failing stall inside the race window."""
     assert first.plan.stalls is not None
     spared = {*first.plan.stalls.spared, *holders}
     tried = first
-    for more in range(1, search_tuning.BEHIND_LOCKS + 1):
+    for seed_offset in range(1, search_tuning.BEHIND_LOCKS + 1):
         left_out = tuple(sorted(spared | _blocking_sites(tried)))
-        reseeded = replace(first.test, seed=first.test.seed + more)
+        reseeded = replace(first.test, seed=first.test.seed + seed_offset)
         tried = investigation.rerun(with_stalls(reseeded, spared=left_out, only=()))
         if not investigation.is_reproduction(tried, in_race=True):
             continue
-        blame = _Blame(tried, investigation, tell=lambda _: None)
+        localizer = _Blame(tried, investigation, tell=lambda _: None)
         overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
-        if blame.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
-            blame.drop_needless_kills()
-            blame.drop_later_stalls()
-            if _is_in_window(blame.result) and not blame.fails(_without_stalls(blame.result)):
-                return blame.result
-            spared.update(_sites(_stalls(blame.result)))
+        if localizer.fails_at_one(overtaken, search_tuning.FIRST_SUSPECTS):
+            localizer.drop_needless_kills()
+            localizer.drop_later_stalls()
+            if _is_in_window(localizer.result) and not localizer.fails(_without_stalls(localizer.result)):
+                return localizer.result
+            spared.update(_sites(_stalls(localizer.result)))
     return None
 
 
 def _is_in_window(result: RunResult) -> bool:
-    """Whether the harm was done while the last thread stood, as far as the history can tell."""
+    """Return whether the last stall had a kill, or was overtaken by an operation on the failure's keys."""
     last = _stalls(result)[-1]
     is_killed = any(kills_during(last, result.record.effects))
     return is_killed or _is_overtaken(last, _failed_operations(result))
 
 
 def _failed_operations(result: RunResult) -> Sequence[Operation]:
-    """The operations on the key of the failure; all if it has no key. Evidence alone may lack the racing one."""
+    """Return the operations on the failure's keys, or all without keys. The counterexample may omit the racing one."""
     failure = failure_of(result)
     keys = [each.key for each in failure.operations] if failure else []
     return [each for each in result.history.operations if not keys or each.key in keys]
 
 
 def _is_overtaken(stall: Effect, operations: Iterable[Operation]) -> bool:
-    """Whether one of these came and went while the thread stood."""
+    """Return whether one of the operations started and completed while the thread was suspended."""
     start, end = stall.started or 0, (stall.stopped or NEVER) - search_tuning.BEFORE_END
     return any(start <= each.invoked and (each.completed or NEVER) <= end for each in operations)
 
 
 def _blocking_sites(result: RunResult) -> set[str]:
-    """The points at which no stall was overtaken. A lock may be held there, or by another thread that stood."""
+    """Return the sites where no stall was overtaken. That thread, or another suspended one, may have held a lock."""
     stalls, operations = _stalls(result), result.history.operations
     overtaken = {*_sites(each for each in stalls if _is_overtaken(each, operations))}
     return {*_sites(stalls)} - overtaken
 
 
 def _without_stalls(result: RunResult) -> Test:
-    """The kills at the ends of stalls stay, at their times."""
+    """Remove the stalls, but keep the kills that ended them, at their recorded times."""
     plan = result.plan
     begun = {each.unit: each.started or 0 for each in result.record.effects}
     for fault in (each for each in result.timing.chosen[len(plan.faults) :] if each.family != STALL):
@@ -182,9 +189,10 @@ def _without_stalls(result: RunResult) -> Test:
 
 
 def _suspects(result: RunResult) -> list[Effect]:
-    """The stalls that may have caused the failure, the likeliest first.
+    """Return the stalls that may have caused the failure, the most likely first.
 
-    A race needs an operation that comes and goes while a thread stands, and that thread often serves another one.
+    A race needs an operation that starts and completes during the stall. The suspended thread is often handling another
+    operation.
     """
     failure = failure_of(result)
     assert failure is not None
@@ -228,7 +236,7 @@ def _last_stalls(result: RunResult) -> Iterator[Effect]:
 
 
 def _blaming(result: RunResult, *warnings: str) -> RunResult:
-    """The result as a run with this blame in its plan would give it."""
+    """Record the remaining suspension points as the cause in the result's plan and record, without rerunning."""
     test = with_stalls(result.test, is_blamed=True)
     assert test.plan is not None
     record = replace(with_place(result.record, len(test.plan.blamed)), command=command(test))

@@ -1,4 +1,4 @@
-"""Gives a test the plan of a run with stalls, from what earlier runs have tried."""
+"""Plans a run with thread suspensions (*stalls*) from the points that earlier runs have tried."""
 
 from typing import Any
 
@@ -37,7 +37,7 @@ def stalling(test: Test, table: CoverageTable, *, ends_with_kills: bool) -> Test
 
 
 def with_riding_stalls(test: Test) -> Test:
-    """The test with its drawn faults, and so few stalls that they take no operations from these."""
+    """Add stalls to the test's random faults, few enough not to take operations away from those faults."""
     plan = plan_of(test)
     stalls = plan.stalls or replace(stalls_for(test.timeout), share=search_tuning.RIDING_SHARE)
     return replace(test, plan=replace(plan, stalls=stalls))

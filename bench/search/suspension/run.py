@@ -1,4 +1,4 @@
-"""One run with stalls, and its repeats. If the stalls leave nothing tested, drawn faults take their place."""
+"""Runs one thread suspension test with its reruns. If it is inconclusive, a run with random faults replaces it."""
 
 from collections.abc import Collection
 
@@ -18,10 +18,10 @@ from .localization import blame_stalls
 
 class StallRun(SearchRun):
     def judge(self, test: Test) -> None:
-        result, drawn = self._counted(self._run(test)), replace(test, plan=None)
-        if not result.plan.faults and has_tested_little(result) and not plan_of(drawn).stalls:
+        result, random_test = self._counted(self._run(test)), replace(test, plan=None)
+        if not result.plan.faults and has_tested_little(result) and not plan_of(random_test).stalls:
             self._give_up(result)
-            result = self._counted(self._run(drawn))
+            result = self._counted(self._run(random_test))
         self._hold(result)
 
     def find_place(self, unplaced: Collection[str]) -> None:
@@ -29,7 +29,7 @@ class StallRun(SearchRun):
         if failure is None or not self.result.plan.stalls:
             return
         if failure.key not in unplaced:
-            self._investigation.record(self.result)  # The blame may end with another anomaly.
+            self._investigation.record(self.result)  # Localization may end with a different anomaly.
             with self._blaming():
                 blame_stalls(self._investigation, self._hold)
         blamed = self.result.plan.blamed
