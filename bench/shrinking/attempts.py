@@ -1,4 +1,4 @@
-"""Tries the tests that the steps propose, within the limits of the search, and holds the smallest run that fails."""
+"""Runs candidate tests within the shrinking budget, and keeps the smallest run that reproduces the failure."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -24,14 +24,15 @@ from .passes import Candidates
 from .workers import Workers
 
 TRY: Final = 100
-"""So many events cost as much as whatever else belongs to a trial."""
+"""The fixed overhead of one attempt, counted in events."""
 
 
 class ShrinkAttempts:
-    """`result` is the smallest trial that has failed as the investigated run did. `tell` is called after each trial.
+    """`result` is the smallest run so far with the original failure. `tell` is called after each attempt that runs.
 
-    No trial begins once all have had `events_left`, which is the same limit on each machine. The methods raise
-    OutOfTime if a trial does not fit into the allowance or more than its `share` is used, and KeyboardInterrupt.
+    `events_left` is the budget in simulation events, so it is the same on every machine. No attempt starts once it is
+    spent. Methods raise OutOfTime if an attempt would exceed the time limit, or if more than `share` of that limit is
+    used. They may also raise KeyboardInterrupt.
     """
 
     def __init__(
@@ -56,7 +57,7 @@ class ShrinkAttempts:
         return self.failed if self.result is None else self.result
 
     def allow(self, runs: int) -> None:
-        """Further trials may have as many events as so many repeats of the failed run."""
+        """Set the budget to the cost of `runs` reruns of the original run."""
         self.events_left = runs * (self.failed.events + TRY)
 
     def allow_at_least(self, runs: int) -> None:
@@ -77,7 +78,7 @@ class ShrinkAttempts:
             self.events_left = before
 
     def resume(self) -> None:
-        """Go on with the smallest test of the checkpoint, if that still fails."""
+        """Resume from the checkpoint's smallest test if it still fails. Otherwise reset the checkpoint."""
         checkpoint = self.checkpoint
         if checkpoint.smallest == self.failed.test:
             self.result = self.failed
@@ -85,10 +86,10 @@ class ShrinkAttempts:
             checkpoint.smallest, checkpoint.passes, checkpoint.tried = None, 0, set()
 
     def first(self, tests: Iterable[Test], seeds: int = 0) -> bool:
-        """Whether one of the tests fails: the search goes on with the first that does."""
-        (left,) = tee(tests, 1)  # which can be copied
-        for test in takewhile(lambda _: self.events_left > 0, left):
-            for fails in self._with_each_seed(test, seeds, partial(copy, left)):
+        """Try the tests in order, and adopt the first that reproduces the failure. Return whether one did."""
+        (remaining,) = tee(tests, 1)  # A tee iterator can be copied.
+        for test in takewhile(lambda _: self.events_left > 0, remaining):
+            for fails in self._with_each_seed(test, seeds, partial(copy, remaining)):
                 if fails or any(self._fails(each, ()) for each in with_later_value(self.failed, self._latest)):
                     return True
         return False
@@ -101,26 +102,26 @@ class ShrinkAttempts:
         return failure is not None and latest is not None and failure.is_related(failure_of(latest), in_race=True)
 
     def take(self, begin: Callable[[], Candidates], seeds: int = 0) -> None:
-        """Try the proposals of one step, each with the seed that failed last and so many others."""
-        answers: list[bool] = []
+        """Try the candidates of one reduction, each with the last failing seed and up to `seeds` others."""
+        outcomes: list[bool] = []
 
         def with_latest_seed(test: Test) -> Test:  # A step does not learn which seed made its proposal fail.
             return replace(test, seed=self.smallest.test.seed)
 
         def later() -> Iterator[Test]:
-            return map(with_latest_seed, _after_a_pass(begin, answers))
+            return map(with_latest_seed, _after_a_pass(begin, outcomes))
 
         proposals = begin()
         proposal = next(proposals, None)
         while proposal is not None and self.events_left > 0:
-            answers.append(any(self._with_each_seed(with_latest_seed(proposal), seeds, later)))
+            outcomes.append(any(self._with_each_seed(with_latest_seed(proposal), seeds, later)))
             try:
-                proposal = proposals.send(answers[-1])
+                proposal = proposals.send(outcomes[-1])
             except StopIteration:
                 proposal = None
 
     def _with_each_seed(self, test: Test, seeds: int, later: Callable[[], Iterable[Test]]) -> Iterator[bool]:
-        """Whether each trial fails. `later` gives the tests that will be tried if this one does not fail."""
+        """Yield whether the test fails with each seed. `later` returns the tests to try next if it does not."""
 
         def upcoming() -> Iterator[Test]:
             for each in chain([test], later()):
@@ -135,7 +136,8 @@ class ShrinkAttempts:
 
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
         cost = expected_cost(test, self.smallest)
-        reserve = cost if self.result is None else self.result.cpu_seconds  # The smallest run is repeated to keep it.
+        # Saving the smallest run takes one more rerun.
+        reserve = cost if self.result is None else self.result.cpu_seconds
         if self._investigation.allowance.share_after() > self.share:
             raise OutOfTime
         self._latest = result = self._investigation.attempt(partial(self._workers.result, test, later), cost, reserve)
@@ -151,22 +153,25 @@ class ShrinkAttempts:
         return fails
 
 
-def _with_original_name(trial: RunResult, original: RunResult) -> RunResult:
-    if anomaly_of(trial) == anomaly_of(original):
-        return trial
-    verdicts = named_as(Verdicts(trial.verdicts), anomaly_of(original)).verdicts
-    sentence = trial.record.sentence
-    for old, new in zip(trial.verdicts, verdicts, strict=True):
+def _with_original_name(attempt: RunResult, original: RunResult) -> RunResult:
+    if anomaly_of(attempt) == anomaly_of(original):
+        return attempt
+    verdicts = named_as(Verdicts(attempt.verdicts), anomaly_of(original)).verdicts
+    sentence = attempt.record.sentence
+    for old, new in zip(attempt.verdicts, verdicts, strict=True):
         sentence = sentence.replace(old.reason, new.reason)
-    return replace_data(trial, verdicts=verdicts, record=replace(trial.record, sentence=sentence))
+    return replace_data(attempt, verdicts=verdicts, record=replace(attempt.record, sentence=sentence))
 
 
-def _after_a_pass(begin: Callable[[], Candidates], answers: Sequence[bool]) -> Iterator[Test]:
-    """The later proposals of a step if no more test fails. A generator cannot be copied, so the step is taken again."""
+def _after_a_pass(begin: Callable[[], Candidates], outcomes: Sequence[bool]) -> Iterator[Test]:
+    """Yield a reduction's later candidates, assuming that none fails.
+
+    A generator cannot be copied, so the reduction is restarted and sent its earlier outcomes.
+    """
     proposals = begin()
     with suppress(StopIteration):
         next(proposals)
-        for answer in answers:
-            proposals.send(answer)
+        for outcome in outcomes:
+            proposals.send(outcome)
         while True:
             yield proposals.send(False)

@@ -1,4 +1,4 @@
-"""The progress of shrinking, which is stored in the run's directory so that a later command goes on from there."""
+"""Stores shrinking progress in the run directory, so that a later command can resume it."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -39,7 +39,7 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     """Whether that time was enough."""
 
     def save(self, directory: Path) -> None:
-        """A directory that cannot be written, such as an artifact of CI, stays without a checkpoint."""
+        """Write the checkpoint. Ignore an unwritable directory, such as a CI artifact."""
         with suppress(OSError):
             output_file.write(directory / SHRINKING, [msgspec.json.encode(self, order="deterministic"), b"\n"])
 
@@ -54,7 +54,7 @@ def read_checkpoint(directory: Path) -> Checkpoint:
 
 
 def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
-    """The checkpoint from which this run is shrunk. Trials with other code prove nothing about it."""
+    """Return the stored checkpoint, or a new one if the code or the run has changed since it was written."""
     stored, provenance = read_checkpoint(directory), provenance_of(result.test)
     is_current = (stored.provenance, stored.event_log) == (provenance, result.record.event_log)
     fresh = Checkpoint(provenance=provenance, event_log=result.record.event_log, original=stored.original)
@@ -62,5 +62,5 @@ def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
 
 
 def keep_original(original: Test, directory: Path) -> None:
-    """Store beside a shrunk run which test it comes from, because `--emit-test` writes both."""
+    """Store the original test with a shrunk run, because `--emit-test` writes both."""
     msgspec.structs.replace(read_checkpoint(directory), original=original).save(directory)

@@ -1,8 +1,8 @@
-"""Proposes walks with fewer scenes.
+"""Shrinks a quorum churn plan (a *walk*) by removing and simplifying its steps (*scenes*).
 
-Removing a fault from a run changes all later elections, so faults with fixed times and servers lose their sense.
-Scenes do not, because they wait for packets and name servers by their part. So a walk is shortened by its scenes
-first, and the shrinker begins with a small run.
+Removing a fault changes all later elections, so faults with fixed times and servers would miss their targets. Scenes
+still work, because they wait for packets and select servers by role. A walk is therefore reduced first, and the other
+passes start from a small run.
 """
 
 from bisect import bisect_left
@@ -24,13 +24,13 @@ from .passes import Candidates, fewer
 Scenes = tuple[Scene, ...]
 
 SHORT_WALK: Final = max(search_tuning.BLAMED_TAILS) + 1
-"""So many scenes can be tried one by one."""
+"""A walk of up to this many scenes is short enough to try removing each one."""
 REACH: Final = 4
-"""A window has so many scenes before its middle, and as many after it."""
+"""The number of scenes on each side of a window's center."""
 
 
 def scenes_played(result: RunResult) -> int:
-    """The number of scenes that had ended when the walk failed, or ended. Each sends one server away."""
+    """Count the scenes completed before the failure or the end of the run. Each makes one server unavailable."""
     failure = failure_of(result)
     end = result.record.ended_at if failure is None else failure.time
     return _scenes_until(result, end)
@@ -81,13 +81,13 @@ def light_tails(result: RunResult) -> Iterator[Test]:
 
 
 def fewer_walk_scenes(result: RunResult) -> Candidates:
-    """Scenes after the first are removed."""
+    """Remove scenes, always keeping the first."""
     first, *later = result.plan.walk
     yield from fewer(tuple(later), lambda left: _with_scenes(result, (first, *left)))
 
 
 def plainer_scenes(result: RunResult) -> Candidates:
-    """All scenes lose one kind of fault after the other, and then their writes."""
+    """Apply each of `_SIMPLIFICATIONS` to all scenes, keeping the changes that preserve the failure."""
     scenes = result.plan.walk
     for simplify in _SIMPLIFICATIONS:
         plainer = tuple(map(simplify, scenes))
@@ -120,11 +120,11 @@ def _scenes_until(result: RunResult, time: int) -> int:
 
 
 def _tails(result: RunResult) -> Iterator[Scenes]:
-    played = result.plan.walk[: max(1, scenes_played(result))]
-    if not played:
+    completed = result.plan.walk[: max(1, scenes_played(result))]
+    if not completed:
         return
-    for length in (*search_tuning.BLAMED_TAILS, len(played)):
-        if len(tail := _startable(played[-length:])) < len(result.plan.walk):
+    for length in (*search_tuning.BLAMED_TAILS, len(completed)):
+        if len(tail := _startable(completed[-length:])) < len(result.plan.walk):
             yield tail
 
 
@@ -133,12 +133,12 @@ def _with_scenes(result: RunResult, scenes: Scenes) -> Test:
 
 
 def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
-    """Who wins an election is luck, so seeds vary too."""
+    """Yield smaller walks with their seeds. Seeds vary too, because the winner of an election is random."""
     whole, seed = result.plan.walk, result.test.seed
     scenes = whole[: max(1, scenes_played(result))]
     for length in search_tuning.BLAMED_TAILS:
         if len(tail := _startable(scenes[-length:])) < len(scenes):
-            yield from ((tail, seed + more) for more in range(search_tuning.BLAMED_SEEDS))
+            yield from ((tail, seed + offset) for offset in range(search_tuning.BLAMED_SEEDS))
     failure = failure_of(result)
     shows_late = failure is not None and failure.time > (result.record.healed_at or failure.time)
     if shows_late and len(scenes) > 1:  # Any scene may have done the harm.
@@ -153,8 +153,8 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
             yield lighter, seed
     if len(scenes) <= 1:
         return
-    for place in range(len(scenes)):
-        if len(fewer := _startable(scenes[:place] + scenes[place + 1 :])) < len(scenes):
+    for index in range(len(scenes)):
+        if len(fewer := _startable(scenes[:index] + scenes[index + 1 :])) < len(scenes):
             yield fewer, seed
 
 
@@ -163,7 +163,7 @@ def _with_writes(scene: Scene, most: int) -> Scene:
 
 
 def _startable(scenes: Scenes) -> Scenes:
-    """A scene that is cut short needs one before it, in which the leader leaves."""
+    """If the first scene has no writes, prepend one in which the leader leaves, so that there is an election."""
     first = scenes[0]
     return (
         scenes if first.writes else (Scene(writes=1, group=first.group, message_faults=first.message_faults), *scenes)

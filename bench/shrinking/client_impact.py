@@ -1,7 +1,7 @@
-"""Tries to carry a run on from a broken invariant to a wrong answer.
+"""Tries to turn an invariant violation into a client-visible violation.
 
-A replica with a wrong value harms nobody until it leads. So the run is repeated with further faults after the break,
-which let other servers take over. Until the first of them, each repeat is the same run.
+A replica with an incorrect value is harmless until it becomes the leader. Reruns therefore add faults after the
+violation, so that other servers take over. Each rerun is identical to the original until its first added fault.
 """
 
 from collections.abc import Sequence
@@ -25,47 +25,47 @@ from ..runner.preparation import families, prepare
 from ..time_budget import OutOfTime
 
 REPEATS, SECONDS = 20, 3.0
-"""The limits of the search: whichever comes first. The seconds are processor time."""
+"""The search stops after this many reruns or CPU seconds, whichever comes first."""
 SHARE: Final = 0.3
 """The share of the time for shrinking that the search may take."""
 FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
 
 
 def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult, str]:
-    """A repeat in which the broken invariant leads to a wrong answer, or else the run itself; and a sentence on that.
+    """Return a rerun with a client-visible violation, or else the original run, together with an explanation.
 
-    The sentence is "" if the run has failed in another way, or the user has chosen its steps or its faults.
+    The explanation is "" if no invariant was the failure, or if the user fixed the requests or faults.
     """
-    sign, test = failure_of(result), result.test
-    if sign is None or sign.kind != "invariant" or not isinstance(sign.source, Finding):
+    violation, test = failure_of(result), result.test
+    if violation is None or violation.kind != "invariant" or not isinstance(violation.source, Finding):
         return result, ""
     prepared = prepare(test, result.plan)
     is_chosen = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
-    if is_chosen or all(monitor.name != sign.finder for monitor in prepared.system.monitors):
+    if is_chosen or all(monitor.name != violation.finder for monitor in prepared.system.monitors):
         return result, ""
     named = families(test, prepared.system, prepared.deployment, prepared.kind)
     allowed = [family for family in FAMILIES if family in named]
     if not allowed:
         return result, "No client-visible violation. One may require partitions or kills, which this test lacks."
     investigation.subject = result
-    random, deadline, repeats = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
-    while repeats < REPEATS and not (repeats and processor_time() > deadline):
-        if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if repeats else 1):
+    random, deadline, reruns = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
+    while reruns < REPEATS and not (reruns and processor_time() > deadline):
+        if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if reruns else 1):
             break
-        plan = _with_further_faults(result.plan, sign.source, allowed, random)
+        plan = _with_further_faults(result.plan, violation.source, allowed, random)
         try:
-            repeat = investigation.rerun(test, plan, purpose="with additional faults")
+            rerun = investigation.rerun(test, plan, purpose="with additional faults")
         except OutOfTime:
             break
-        repeats += 1
-        failure = failure_of(repeat)
-        if failure is not None and failure.kind == "answer" and sign.is_same(first_sign(repeat)):
-            return repeat, (
-                f"The original run violated only the invariant {sign.finder}. "
+        reruns += 1
+        failure = failure_of(rerun)
+        if failure is not None and failure.kind == "answer" and violation.is_same(first_sign(rerun)):
+            return rerun, (
+                f"The original run violated only the invariant {violation.finder}. "
                 "Additional faults turned that into this client-visible violation."
             )
     return result, (
-        f"No client-visible violation in this run or {pluralize(repeats, 'rerun')} with additional faults "
+        f"No client-visible violation in this run or {pluralize(reruns, 'rerun')} with additional faults "
         f"(limit: {SECONDS:g} s of CPU time). To search for one, use --fail-on linearizable --until-failure."
     )
 

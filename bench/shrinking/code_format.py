@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 @dataclass(frozen=True)
 class Bracketed:
-    """A call, a tuple or a list: what opens it, its parts, and what closes it."""
+    """A call, tuple or list, split into its opening text, its items and its closing text."""
 
     opening: str
     parts: "tuple[Code, ...]"
@@ -25,13 +25,13 @@ def joined(code: Code) -> str:
 
 
 def folded(code: Code, width: int, indent: int = 0) -> Iterator[str]:
-    """The code and a comma, in a line if it has no more characters than that, else with a line for each part."""
-    before = " " * indent
-    line = f"{before}{joined(code)},"
+    """Yield the code with a trailing comma: on one line if it fits `width`, and otherwise with a line per item."""
+    margin = " " * indent
+    line = f"{margin}{joined(code)},"
     if isinstance(code, str) or len(line) <= width:
         yield line
         return
-    yield before + code.opening
+    yield margin + code.opening
     for part in code.parts:
         yield from folded(part, width, indent + 4)
-    yield f"{before}{code.closing},"
+    yield f"{margin}{code.closing},"

@@ -1,10 +1,11 @@
-"""Cuts stretches of time out of the middle of a test, with their faults and requests. The later ones come sooner.
+"""Removes time intervals from a test, with their faults and requests, and moves later events earlier.
 
     faults      ──partition──   kill   ──────kill──────   kill  power
     scenes     |               |      |                  |     |
     a cut       ──partition──   power
 
-A trial of real servers costs by its length, so such a cut also makes all later trials cheaper.
+With external programs, an attempt's cost grows with its duration, so such a cut also makes later attempts cheaper. A
+`test` argument must be a pinned version of `clues.run` (see pinned_test.py).
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -22,14 +23,14 @@ from .keep_interval import LEAD, with_plain_faults
 from .passes import Candidates, whole
 
 Stretch: TypeAlias = tuple[int, int]
-"""A begin and an end in the time of a test (nanoseconds)."""
+"""An interval (start, end), in nanoseconds since the start of the test."""
 
 WORTH: Final = 0.25
 """Waits are cut if that saves this share of the time."""
 
 
 def scenes_of(clues: FailureHints, test: Test) -> list[Stretch]:
-    """The stretches from one fault to the next that does not overlap it. The restart of a server is no overlap."""
+    """Return the intervals from each fault to the next nonoverlapping one. A server's restart is not an overlap."""
     began, starts, busy_until = clues.run.record.started_at, list[int](), 0
     for start, stop in sorted(clues.spans.values()):
         if start >= busy_until and 0 <= start - began < test.time:
@@ -39,7 +40,7 @@ def scenes_of(clues: FailureHints, test: Test) -> list[Stretch]:
 
 
 def long_waits(clues: FailureHints, test: Test) -> list[Stretch]:
-    """The stretches that are further than a timeout from the evidence, and from each start and end of a fault."""
+    """Return the intervals more than a timeout from the counterexample and any fault boundary, if worth cutting."""
     times = (*(time for span in clues.spans.values() for time in span), *(each.invoked for each in clues.evidence))
     moments = sorted({0, test.time, *(min(max(0, time - clues.run.record.started_at), test.time) for time in times)})
     middles = ((before + test.timeout, after - test.timeout) for before, after in pairwise(moments))
@@ -48,15 +49,15 @@ def long_waits(clues: FailureHints, test: Test) -> list[Stretch]:
 
 
 def with_short_waits(clues: FailureHints, test: Test) -> Candidates:
-    """The test without its long waits, if it has any. `test` repeats the run."""
+    """Remove the long waits, if there are any."""
     if (waits := long_waits(clues, test)) and (shorter := without(clues, test, waits)):
         yield shorter
 
 
 def beginnings_with_end(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """The first 1, 3, 9, … scenes, followed by the last one. `test` repeats the run.
+    """Yield tests with the first 1, 3, 9, … scenes, followed by the last one.
 
-    Damage to a server's files may show only much later. The beginning stays the same run, so it does the same damage.
+    Damage to a server's files may show only much later. The prefix runs identically, so it does the same damage.
     """
     scenes, count = scenes_of(clues, test), 1
     while 4 * count <= len(scenes):
@@ -66,14 +67,14 @@ def beginnings_with_end(clues: FailureHints, test: Test) -> Iterator[Test]:
 
 
 def without(clues: FailureHints, test: Test, stretches: Collection[Stretch]) -> Test | None:
-    """The test without these stretches; None if no request or no time is left."""
-    gone, began = _joined(stretches), clues.run.record.started_at
+    """Remove these intervals from the test. Return None if no request or too little time remains."""
+    removed, began = _joined(stretches), clues.run.record.started_at
 
     def stays(time: int) -> bool:
-        return not any(begin <= time < end for begin, end in gone)
+        return not any(begin <= time < end for begin, end in removed)
 
     def sooner(time: int) -> int:
-        return time - sum(min(time, end) - begin for begin, end in gone if begin < time)
+        return time - sum(min(time, end) - begin for begin, end in removed if begin < time)
 
     def start_of(fault: Fault) -> int:
         return clues.spans[fault.unit][0] - began if fault.unit in clues.spans else fault.begins
@@ -87,8 +88,8 @@ def without(clues: FailureHints, test: Test, stretches: Collection[Stretch]) -> 
     faults = tuple(
         each if each.after_heal else moved(each) for each in plain if each.in_first_start or stays(start_of(each))
     )
-    kept = (each for each in test.requests if each.at is None or stays(each.at))
-    requests = tuple(each if each.at is None else changed(each, at=sooner(each.at)) for each in kept)
+    remaining = (each for each in test.requests if each.at is None or stays(each.at))
+    requests = tuple(each if each.at is None else changed(each, at=sooner(each.at)) for each in remaining)
     if not requests or sooner(test.time) < LEAD:
         return None
     return replace(test, time=sooner(test.time), requests=requests, schedule=whole(faults))

@@ -1,4 +1,4 @@
-"""Reads from a failing run where its failure lies: in which operations, at which time, and under which faults."""
+"""Locates the failure in a run: its operations, its time interval and its faults."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,12 +24,15 @@ from .pinned_test import chosen
 
 @dataclass(frozen=True)
 class FailureHints:
-    """The operations, times and faults of the failure of a `run`. Times are nanoseconds of the world's clock.
+    """The operations, times and faults of a run's failure. Times are nanoseconds on the mode's clock.
 
-    `evidence` are the operations that show the violation and give it its name, or whose value a failed check names.
-    The failure came about between `begin` and `end`, as far as that is known. `spans` has the start and the end of
-    each fault that began, by its unit. `aimed` are the units that began at a point of a server's work before `end`.
-    `caught` is when each fault of requests hit its request.
+    Attributes:
+        evidence: The operations that show and classify the violation, or whose value a failed check mentions.
+        begin: The start of the interval in which the failure probably arose.
+        end: The end of that interval.
+        spans: The start and end of each fault that began, by fault id.
+        aimed: The ids of the faults that began at a crash or suspension point, up to `end`.
+        caught: The time at which each request fault hit its request, by fault id.
     """
 
     run: RunResult
@@ -60,16 +63,16 @@ def clues_of(result: RunResult) -> FailureHints:
 
 
 def suspects(clues: FailureHints) -> Iterator[set[int]]:
-    """Groups of the test's requests, by their places in it. The failure most likely needs the first groups."""
+    """Yield groups of request indices, starting with the groups that the failure most likely requires."""
     operations = operations_of_requests(clues.run, clues.run.test)
     evidence = {each.index for each in (*clues.evidence, *_sources(clues.evidence, clues.run.history.operations))}
     keys, clients = {each.key for each in clues.evidence}, {each.process for each in clues.evidence}
     edges = [time for span in clues.spans.values() for time in span]
 
     def places(is_suspect: Callable[[Operation], bool]) -> set[int]:
-        return {place for place, each in operations.items() if is_suspect(each)}
+        return {index for index, each in operations.items() if is_suspect(each)}
 
-    probes = {place for place, each in enumerate(clues.run.test.requests) if each.at is None}
+    probes = {index for index, each in enumerate(clues.run.test.requests) if each.at is None}
     yield probes if clues.kind == "liveness" else places(lambda each: each.index in evidence)
     if clues.kind == "check":  # The operation may have raced with another.
         yield places(lambda each: any(_overlap(each, named) for named in clues.evidence))
@@ -85,7 +88,7 @@ def suspects(clues: FailureHints) -> Iterator[set[int]]:
 
 
 def has_evidence(clues: FailureHints, test: Test) -> bool:
-    """Whether a test that repeats the run has a request for each operation of its evidence."""
+    """Return whether a pinned test has a request for each operation of the counterexample."""
     if clues.kind == "liveness":
         return any(each.at is None for each in test.requests)
     requested = {each.index for each in operations_of_requests(clues.run, test).values()}
@@ -93,7 +96,7 @@ def has_evidence(clues: FailureHints, test: Test) -> bool:
 
 
 def is_named_at_once(clues: FailureHints) -> bool:
-    """Whether the anomaly gets its name without any answer that comes after the wrong one."""
+    """Return whether the anomaly can be classified without any response after the counterexample."""
     proof = _proof(failure_of(clues.run))
     if proof is None or proof.anomaly == LOST:
         return False
@@ -101,19 +104,19 @@ def is_named_at_once(clues: FailureHints) -> bool:
 
 
 def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Test]:
-    """The trial with one more write and read, if its stale read is called a lost write only because it was cut short.
+    """Yield the attempt's test with one more write and read, if shrinking made a stale read look like a lost write.
 
-    In the whole run, clients went on and overwrote the key before the final reads (bench/checking/lost_writes.py).
+    In the original run, clients overwrote the key before the final reads (bench/checking/lost_writes.py).
     """
     if trial is None or not (trial.test.requests or trial.plan.walk):
         return
-    wanted, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
-    if wanted is None or proof is None or wanted.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
+    original, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
+    if original is None or proof is None or original.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
         return
     test = trial.test
-    if trial.plan.walk:  # A walk makes its own requests, so they must be fixed before any can be added.
-        clues = clues_of(trial)
-        test = replace(max(chosen(trial), key=lambda each: has_evidence(clues, each)), stop_on_violation=False)
+    if trial.plan.walk:  # Churn generates requests, so they must be pinned before any can be added.
+        hints = clues_of(trial)
+        test = replace(max(chosen(trial), key=lambda each: has_evidence(hints, each)), stop_on_violation=False)
     requests = test.requests
     used = {each.input for each in requests}
     of_key = [each for each in failed.history.operations if each.key == proof.key]
@@ -126,18 +129,18 @@ def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Tes
 
 
 def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:
-    """The run's operation for each request of a test that repeats the run, by the request's place in the test.
+    """Map the index of each request in a pinned test to the run's operation for it.
 
-    A request without a time is tried until it succeeds. Its operation is the last try.
+    A request without a time is retried until it succeeds, and maps to its last attempt.
     """
-    asked: defaultdict[object, deque[Operation]] = defaultdict(deque)
+    by_request: defaultdict[object, deque[Operation]] = defaultdict(deque)
     for each in result.history.operations:
-        asked[each.process % result.test.clients, each.f, each.key, each.input].append(each)
-    found: dict[int, Operation] = {}
-    for place, request in sorted(enumerate(test.requests), key=lambda each: (each[1].at is None, each[1].at or 0)):
-        if left := asked[request.thread, request.f, request.key, request.input]:
-            found[place] = left.pop() if request.at is None else left.popleft()
-    return found
+        by_request[each.process % result.test.clients, each.f, each.key, each.input].append(each)
+    by_index: dict[int, Operation] = {}
+    for index, request in sorted(enumerate(test.requests), key=lambda each: (each[1].at is None, each[1].at or 0)):
+        if unmatched := by_request[request.thread, request.f, request.key, request.input]:
+            by_index[index] = unmatched.pop() if request.at is None else unmatched.popleft()
+    return by_index
 
 
 def _located(
@@ -150,8 +153,8 @@ def _located(
     if failure.kind == "liveness":
         return (), _stalled_at(failure, result, spans)
     if proof := _proof(failure):
-        shown = (*proof.operations, *_witnesses(proof, operations))
-        return shown, _end_of(shown)
+        evidence = (*proof.operations, *_witnesses(proof, operations))
+        return evidence, _end_of(evidence)
     if isinstance(failure.source, Finding) and failure.kind == "check":
         for named in named_by(failure.source.sentence, operations).values():
             # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
@@ -174,9 +177,9 @@ def _proof(failure: Failure | None) -> Evidence | None:
 
 
 def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
-    """The answers beside the evidence that give the anomaly its name. Without them a trial has another cause.
+    """Yield the read outside the counterexample that classifies it as a lost write, if there is one.
 
-    A write may be lost because the next read lacks it too. A stale read is the same failure without its witness.
+    A write may count as lost only because the next read misses it too. A stale read needs no such witness.
     """
     if proof.anomaly == LOST:
         end = _end_of(proof.operations)
@@ -184,21 +187,21 @@ def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Ope
 
 
 def _other_reads(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
-    """The answered reads of the evidence's key, without the wrong one."""
+    """Return the successful reads of the counterexample's key, apart from the incorrect one."""
     reads = (each for each in operations if each.key == proof.key and each.f in READS)
     return (each for each in reads if each.outcome == "ok" and each.index != proof.culprit)
 
 
 def _sources(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:
-    """The earlier writes on whose values the evidence builds, as a compare-and-set does."""
-    wanted = {(each.key, value) for each in evidence for value in atoms((each.input, each.output))}
-    found = []
+    """Return the earlier writes whose values the counterexample depends on, as a compare-and-set does."""
+    needed_values = {(each.key, value) for each in evidence for value in atoms((each.input, each.output))}
+    sources = []
     for each in reversed(operations[: max((each.index for each in evidence), default=0)]):
         values = {(each.key, value) for value in atoms(each.input)}
-        if each.outcome == "ok" and each.output is not False and values & wanted:
-            wanted |= values
-            found.append(each)
-    return found
+        if each.outcome == "ok" and each.output is not False and values & needed_values:
+            needed_values |= values
+            sources.append(each)
+    return sources
 
 
 def _overlap(one: Operation, other: Operation) -> bool:

@@ -1,6 +1,7 @@
-"""The steps that read from the failing run where a large cut may succeed, and so need few trials.
+"""Reductions that use the location of the failure to make large cuts in few attempts.
 
-They propose tests as the steps of `passes.py` do, but they are given the clues of the smallest run so far.
+They yield candidates as in `passes.py`, but take the `FailureHints` of the smallest run so far. A *core* is a small set
+of the most suspect requests.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -31,33 +32,33 @@ from .passes import Candidates, T, earlier_end, fewer_by_chance, simpler_values,
 from .specific_messages import with_one_message_class, with_specific_messages
 
 GUESSES: Final = 3
-"""So many groups of suspect requests are tried before it is known whether all requests repeat the failure."""
+"""The number of suspect request groups to try before the complete pinned test is known to fail."""
 MOST: Final = 0.75
-"""A guess that keeps a larger share of the requests or faults is not worth a trial."""
+"""A candidate that keeps a larger share of the requests or faults is not worth an attempt."""
 NEEDED: Final = 2
-"""So many of a test's faults, and so many of its requests beside the evidence, are expected to be needed."""
+"""The expected number of required faults, and of required requests outside the counterexample."""
 LIKELY: Final = 0.9
-"""The chance that a request of the evidence is needed."""
+"""The prior probability that a request of the counterexample is required."""
 LITTLE: Final = 16
-"""So many faults or requests can be tried one by one."""
+"""Up to this many faults or requests can be tried individually."""
 REROLLS: Final = 40
 """The number of rounds in which the most suspect requests get different timing."""
 PADDING: Final = 4
 """The most requests in a small padding."""
 NEARBY: Final = 2
-"""One of so many requests before a fault is moved close to it."""
+"""One of the last `NEARBY` requests before a fault is moved close to it."""
 IN_FLIGHT: Final = 2
-"""That request precedes the fault by at most so many typical durations of an operation."""
+"""That request's maximum lead on the fault, in median operation durations."""
 SLACK: Final = 4
 """The pause after an operation of the counterexample, in multiples of its duration."""
 PATIENCE: Final = 8
-"""After so many consecutive proposals have lost the failure, it probably depends on timing."""
+"""If this many consecutive candidates lose the failure, it probably depends on timing."""
 
 
 def guesses(clues: FailureHints) -> Iterator[Test]:
-    """Tests with only the time of the failure, its faults and its most suspect requests.
+    """Yield tests with only the failure's time interval, its faults and its most suspect requests.
 
-    They cost little more than a start, unless the failure took many faults to come about.
+    They cost little more than starting the system. There are none if the failure involves many faults.
     """
     schedule = _with_forerunners(with_plain_faults(clues, clues.run.test), _active(clues))
     if not clues.evidence or len(schedule) > LITTLE:
@@ -70,7 +71,7 @@ def guesses(clues: FailureHints) -> Iterator[Test]:
 
 
 def until_first_symptom(clues: FailureHints, test: Test) -> Test:
-    """The test, ending as soon as its failure can be named. `test` repeats the run."""
+    """Make a pinned test stop as soon as its failure can be classified."""
     if clues.kind == "liveness" and not any(fault.after_heal for fault in test.schedule):
         probes = [each for each in test.requests if each.at is None]  # Each would wait for the whole time.
         return replace(test, requests=(*(each for each in test.requests if each.at is not None), *probes[:1]))
@@ -85,19 +86,19 @@ def until_first_symptom(clues: FailureHints, test: Test) -> Test:
 
 
 def run_to_its_end(clues: FailureHints) -> Candidates:
-    """The test does not stop at its violation. Only a complete run shows what each fault has done."""
+    """Turn off `stop_on_violation`, because only a complete run records the effect of each fault."""
     if clues.run.test.stop_on_violation:
         yield replace(clues.run.test, stop_on_violation=False)
 
 
 def searched_end(clues: FailureHints) -> Candidates:
-    """If nothing says when the failure came about, the end of the test is searched for."""
+    """Bisect for an earlier end if the time of the failure is unknown."""
     if not clues.evidence and clues.end - clues.run.record.started_at >= clues.run.test.time:
         yield from earlier_end(clues.run.test, precision=2 * LEAD)
 
 
 def shorter_run(clues: FailureHints) -> Candidates:
-    """Only the time of the failure is left, or only a fault with a few requests before it."""
+    """Keep only the failure's time interval, or only one fault with a few requests before it."""
     test = _on_time(clues)
     for proposal in chain(late_excerpt(clues, test), requests_before_fault(clues, test), early_excerpt(clues, test)):
         if (yield proposal):
@@ -105,36 +106,38 @@ def shorter_run(clues: FailureHints) -> Candidates:
 
 
 def without_long_waits(clues: FailureHints) -> Candidates:
-    """Long faults and long calms lose their middle."""
+    """Cut out the middle of long faults and long fault-free intervals."""
     return with_short_waits(clues, _on_time(clues))
 
 
 def fewer_scenes(clues: FailureHints) -> Candidates:
-    """Faults are left out together with their time and its requests. The last scene shows the failure, and stays."""
+    """Remove faults together with their intervals and requests. Keep the last interval and the counterexample's."""
     test = _on_time(clues)
     scenes, began = scenes_of(clues, test)[:-1], clues.run.record.started_at
-    shown = {scene for scene in scenes if any(scene[0] <= each.invoked - began < scene[1] for each in clues.evidence)}
-    chances = _chances({scene: 1 for scene in scenes if scene not in shown})
-    yield from fewer_by_chance(chances, lambda left: without(clues, test, chances.keys() - left))
+    with_evidence = {
+        scene for scene in scenes if any(scene[0] <= each.invoked - began < scene[1] for each in clues.evidence)
+    }
+    chances = _chances({scene: 1 for scene in scenes if scene not in with_evidence})
+    yield from fewer_by_chance(chances, lambda remaining: without(clues, test, chances.keys() - remaining))
 
 
 def plain_faults(clues: FailureHints) -> Candidates:
-    """Faults begin and end at the times at which they did. Then none waits for another, and each can be left out."""
+    """Replace triggers with recorded times, so that each fault can be removed independently."""
     if (plain := with_plain_faults(clues, clues.run.test)) != clues.run.test:
         yield plain
 
 
 def each_plain_fault(clues: FailureHints) -> Candidates:
-    """The same for one fault after the other."""
+    """Like `plain_faults`, but for one fault at a time."""
     test = clues.run.test
-    for place, plain in enumerate(with_plain_faults(clues, test).schedule if len(test.schedule) <= LITTLE else ()):
-        proposal = replace(test, schedule=(*test.schedule[:place], plain, *test.schedule[place + 1 :]))
+    for index, plain in enumerate(with_plain_faults(clues, test).schedule if len(test.schedule) <= LITTLE else ()):
+        proposal = replace(test, schedule=(*test.schedule[:index], plain, *test.schedule[index + 1 :]))
         if proposal != test and (yield proposal):
             test = proposal
 
 
 def last_fault_by_site(clues: FailureHints) -> Candidates:
-    """The earlier aimed faults go, and the last one comes when a server first reaches its site, whenever that is."""
+    """Remove earlier crash-point faults, and trigger the last one the first time that a server reaches its point."""
     test = clues.run.test
     for fault in test.schedule:
         if fault.unit in clues.aimed[-1:] and isinstance(fault.at, Trigger) and fault.at.type:
@@ -146,7 +149,7 @@ def last_fault_by_site(clues: FailureHints) -> Candidates:
 
 
 def faults_near_failure(clues: FailureHints) -> Candidates:
-    """Only the aimed faults at the failure's place stay, or else the faults that were active while it came about."""
+    """Keep only the last one or two crash-point faults, or else the faults that were active during the failure."""
     test = clues.run.test
     for units in (clues.aimed[-1:], clues.aimed[-2:], _active(clues)):
         schedule = _with_forerunners(test, units)
@@ -155,7 +158,7 @@ def faults_near_failure(clues: FailureHints) -> Candidates:
 
 
 def requests_near_evidence(clues: FailureHints) -> Candidates:
-    """The requests of the evidence stay. More and more of the others join them, until the test fails."""
+    """Keep the counterexample's requests, and add groups of suspects until the test fails."""
     if len(clues.run.test.requests) <= LITTLE:
         return
     for proposal in _with_suspects(clues):
@@ -209,7 +212,7 @@ def rerolled_cores(clues: FailureHints) -> Iterator[Test]:
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
         in_flight = (_with_requests_in_flight(clues, test, cores[0], random) for _ in range(NEARBY))
         yield from (each for each in in_flight if len(each.requests) <= most)
-        others = [place for place in range(len(test.requests)) if place not in core]
+        others = [index for index in range(len(test.requests)) if index not in core]
         for size in (random.randint(1, PADDING), len(others) // 4):
             padding = random.sample(others, min(size, most - len(core)))
             yield _with_only(clues, test, core.union(padding))
@@ -221,14 +224,14 @@ def cores_with_specific_messages(clues: FailureHints) -> Iterator[Test]:
     test, operations = _on_time(clues), operations_of_requests(clues.run, clues.run.test)
     evidence, keys = next(suspects(clues)), {each.key for each in clues.evidence}
     concurrent = {
-        place
-        for place, each in operations.items()
+        index
+        for index, each in operations.items()
         if each.key in keys and each.invoked <= clues.end and (each.completed or clues.end) >= clues.begin
     }
     for core in (evidence, evidence | concurrent):
         if 0 < len(core) < len(test.requests):
-            kept = [each for place, each in operations.items() if place in core]
-            yield from with_specific_messages(clues, _with_only(clues, test, core), kept)
+            core_operations = [each for index, each in operations.items() if index in core]
+            yield from with_specific_messages(clues, _with_only(clues, test, core), core_operations)
 
 
 def cores_with_one_message_class(clues: FailureHints) -> Iterator[Test]:
@@ -247,18 +250,18 @@ def racing_core(clues: FailureHints) -> Iterator[Test]:
 
 
 def fewer_requests_of_check(clues: FailureHints) -> Candidates:
-    """The requests of an application go before its faults, because they take their own faults with them."""
+    """After a failed check, remove requests before faults, because that also removes the faults that hit them."""
     if clues.kind == "check":
         yield from fewer_requests(clues)
 
 
 def fewer_requests(clues: FailureHints) -> Candidates:
-    """Requests are left out, the least suspect ones first. Others may show the failure in place of its evidence."""
+    """Remove requests, the least suspect first. Even the counterexample's may go, if others show the failure."""
     test, (evidence, *groups) = _on_time(clues), suspects(clues)
-    others = (place for place in range(len(test.requests)) if place not in evidence)
-    chances = _chances({place: 2 ** sum(place in group for group in groups) for place in others})
+    others = (index for index in range(len(test.requests)) if index not in evidence)
+    chances = _chances({index: 2 ** sum(index in group for group in groups) for index in others})
     chances |= dict.fromkeys(sorted(evidence), LIKELY)
-    yield from fewer_by_chance(chances, lambda left: _with_only(clues, test, left) if left else None)
+    yield from fewer_by_chance(chances, lambda indices: _with_only(clues, test, indices) if indices else None)
 
 
 def fewer_requests_until_stuck(clues: FailureHints) -> Candidates:
@@ -273,7 +276,7 @@ def fewer_requests_until_stuck(clues: FailureHints) -> Candidates:
 
 
 def fewer_faults(clues: FailureHints) -> Candidates:
-    """Faults are left out, first those without an effect."""
+    """Remove faults, starting with the ones that had no effect."""
     test, effective = clues.run.test, {each.unit for each in clues.run.record.effects if each.count}
     chances = _chances({each.unit: 10 if each.unit in effective else 1 for each in test.schedule})
 
@@ -284,7 +287,7 @@ def fewer_faults(clues: FailureHints) -> Candidates:
 
 
 def without_each_fault(clues: FailureHints) -> Candidates:
-    """One fault is left out, with those that follow it."""
+    """Remove one fault at a time, together with the faults that depend on it."""
     test = clues.run.test
     for gone in reversed(test.schedule):
         proposal = replace(test, schedule=whole(tuple(each for each in test.schedule if each.unit != gone.unit)))
@@ -293,7 +296,7 @@ def without_each_fault(clues: FailureHints) -> Candidates:
 
 
 def easier_to_read(clues: FailureHints) -> Candidates:
-    """There are fewer clients and smaller numbers. Both changes seldom matter, so they share a trial."""
+    """Use fewer clients and smaller numbers. Both changes rarely matter, so try them together first."""
     test = clues.run.test
     fewer = next(clients_of_same_servers(clues), test)
     for proposal in (*simpler_values(fewer), fewer, *simpler_values(test)):
@@ -302,7 +305,7 @@ def easier_to_read(clues: FailureHints) -> Candidates:
 
 
 def clients_of_same_servers(clues: FailureHints) -> Candidates:
-    """There are as few clients as possible, while each keeps its server. Clients get the servers in turn."""
+    """Renumber the clients as low as possible while each keeps its server. Servers are assigned round-robin."""
     test, servers = clues.run.test, clues.run.test.servers
     numbers: dict[int, int] = {}
     for thread in sorted({each.thread or 0 for each in test.requests}):
@@ -314,59 +317,59 @@ def clients_of_same_servers(clues: FailureHints) -> Candidates:
         yield proposal
 
 
-def _with_suspects(clues: FailureHints) -> Iterator[Test]:
-    test, kept = _on_time(clues), set[int]()
-    for places in suspects(clues):
-        kept |= places
-        if 0 < len(kept) <= MOST * len(test.requests):
-            yield _with_only(clues, test, kept)
+def _with_suspects(hints: FailureHints) -> Iterator[Test]:
+    test, included = _on_time(hints), set[int]()
+    for indices in suspects(hints):
+        included |= indices
+        if 0 < len(included) <= MOST * len(test.requests):
+            yield _with_only(hints, test, included)
 
 
-def _with_requests_in_flight(clues: FailureHints, test: Test, core: set[int], random: Random) -> Test:
+def _with_requests_in_flight(hints: FailureHints, test: Test, core: set[int], random: Random) -> Test:
     """The `core` requests, and for each fault one more that is sent a random moment before the fault starts.
 
     A fault may have to fall between a message and its acknowledgment. That moment moves with every removed request.
     """
-    durations = [(each.completed or 0) - each.invoked for each in clues.run.history.operations if each.outcome == "ok"]
+    durations = [(each.completed or 0) - each.invoked for each in hints.run.history.operations if each.outcome == "ok"]
     longest_lead = IN_FLIGHT * median_low(durations or [0])
-    timed = sorted((each.at, place) for place, each in enumerate(test.requests) if each.at is not None)
-    requests, kept = list(test.requests), set(core)
-    for started, _ in _spans(clues, by_chance=False):
-        start = started - clues.run.record.started_at
-        if earlier := [place for at, place in timed if at < start < test.time and place not in kept]:
-            place = random.choice(earlier[-NEARBY:])
-            requests[place] = changed(requests[place], at=max(0, start - random.randint(0, longest_lead)))
-            kept.add(place)
-    return _with_only(clues, replace(test, requests=tuple(requests)), kept)
+    timed = sorted((each.at, index) for index, each in enumerate(test.requests) if each.at is not None)
+    requests, included = list(test.requests), set(core)
+    for started, _ in _spans(hints, by_chance=False):
+        start = started - hints.run.record.started_at
+        if earlier := [index for at, index in timed if at < start < test.time and index not in included]:
+            index = random.choice(earlier[-NEARBY:])
+            requests[index] = changed(requests[index], at=max(0, start - random.randint(0, longest_lead)))
+            included.add(index)
+    return _with_only(hints, replace(test, requests=tuple(requests)), included)
 
 
-def _drawing_with_evidence(clues: FailureHints) -> set[int]:
+def _drawing_with_evidence(hints: FailureHints) -> set[int]:
     """The requests that use up a fault's random draws, and so decide which messages of the counterexample it hits."""
     windows = [
         (start, each.invoked)
-        for start, stop in _spans(clues, by_chance=True)
-        for each in clues.evidence
+        for start, stop in _spans(hints, by_chance=True)
+        for each in hints.evidence
         if start <= each.invoked <= stop
     ]
-    operations = operations_of_requests(clues.run, clues.run.test)
-    return {place for place, each in operations.items() if any(start <= each.invoked < end for start, end in windows)}
+    operations = operations_of_requests(hints.run, hints.run.test)
+    return {index for index, each in operations.items() if any(start <= each.invoked < end for start, end in windows)}
 
 
-def _spans(clues: FailureHints, *, by_chance: bool) -> list[tuple[int, int]]:
+def _spans(hints: FailureHints, *, by_chance: bool) -> list[tuple[int, int]]:
     """The starts and ends of the faults that hit a random share of the messages, or else of all other faults."""
-    partial = {each.unit for each in clues.run.test.schedule if 0 < each.rate < 1}
-    return [span for unit, span in clues.spans.items() if (unit in partial) == by_chance]
+    partial = {each.unit for each in hints.run.test.schedule if 0 < each.rate < 1}
+    return [span for unit, span in hints.spans.items() if (unit in partial) == by_chance]
 
 
-def _active(clues: FailureHints) -> list[int]:
-    """The faults that were active while the failure came about. One that has waited in vain for a request was not."""
-    idle = {each.unit for each in clues.run.record.effects if each.family in REQUESTS and not each.count}
-    active = (unit for unit, (start, stop) in clues.spans.items() if start <= clues.end and stop >= clues.begin)
+def _active(hints: FailureHints) -> list[int]:
+    """Return the ids of the faults active during the failure, except request faults that hit no request."""
+    idle = {each.unit for each in hints.run.record.effects if each.family in REQUESTS and not each.count}
+    active = (unit for unit, (start, stop) in hints.spans.items() if start <= hints.end and stop >= hints.begin)
     return [unit for unit in active if unit not in idle]
 
 
 def _with_forerunners(test: Test, units: Collection[int]) -> tuple[Fault, ...]:
-    """These faults, those that they refer to, and those after the heal."""
+    """Return these faults, the faults of the recovery phase, and their transitive dependencies."""
     schedule = tuple(each for each in test.schedule if each.unit in units or each.after_heal)
     missing = {unit for each in schedule for unit in each.refers_to} - {*units}
     return _with_forerunners(test, {*units, *missing}) if missing else whole(schedule)
@@ -377,32 +380,32 @@ def _chances(weights: Mapping[T, int]) -> dict[T, float]:
     return {item: min(0.5, NEEDED * weight / total) for item, weight in weights.items()}
 
 
-def _on_time(clues: FailureHints) -> Test:
-    """The test with each request at the time at which it was made.
+def _on_time(hints: FailureHints) -> Test:
+    """Return the test with each request scheduled at the time at which it was actually sent.
 
-    A request waits while its client is busy. Without the requests before it, it would come too early.
+    A request waits while its client is busy, so it would start too early once earlier requests are removed.
     """
-    requests = list(clues.run.test.requests)
-    for place, operation in operations_of_requests(clues.run, clues.run.test).items():
-        made = _requested_at(clues, operation)
-        if requests[place].at is not None and made < clues.run.test.time:
-            requests[place] = changed(requests[place], at=made)
-    return replace(clues.run.test, requests=tuple(requests))
+    requests = list(hints.run.test.requests)
+    for index, operation in operations_of_requests(hints.run, hints.run.test).items():
+        sent_at = _requested_at(hints, operation)
+        if requests[index].at is not None and sent_at < hints.run.test.time:
+            requests[index] = changed(requests[index], at=sent_at)
+    return replace(hints.run.test, requests=tuple(requests))
 
 
-def _requested_at(clues: FailureHints, operation: Operation) -> int:
+def _requested_at(hints: FailureHints, operation: Operation) -> int:
     """The time of the test at which the operation was requested."""
-    return clues.run.timing.requested.get(operation.index, operation.invoked) - clues.run.record.started_at
+    return hints.run.timing.requested.get(operation.index, operation.invoked) - hints.run.record.started_at
 
 
-def _with_only(clues: FailureHints, test: Test, places: set[int]) -> Test:
-    """The test with these requests. A fault that has caught another goes too, or it would hit one of these."""
-    operations = operations_of_requests(clues.run, clues.run.test) if clues.caught else {}
+def _with_only(hints: FailureHints, test: Test, indices: set[int]) -> Test:
+    """Keep only these requests. Drop a fault that hit a removed request, because it would now hit another one."""
+    operations = operations_of_requests(hints.run, hints.run.test) if hints.caught else {}
 
     def hit_another(time: int) -> bool:
-        open_then = {place for place, each in operations.items() if each.invoked <= time <= (each.completed or time)}
-        return bool(open_then) and open_then.isdisjoint(places)
+        open_then = {index for index, each in operations.items() if each.invoked <= time <= (each.completed or time)}
+        return bool(open_then) and open_then.isdisjoint(indices)
 
-    gone = {unit for unit, time in clues.caught.items() if hit_another(time)}
+    gone = {unit for unit, time in hints.caught.items() if hit_another(time)}
     schedule = whole(tuple(each for each in test.schedule if each.unit not in gone))
-    return replace(test, requests=tuple(test.requests[place] for place in sorted(places)), schedule=schedule)
+    return replace(test, requests=tuple(test.requests[index] for index in sorted(indices)), schedule=schedule)

@@ -7,9 +7,9 @@ from splitbrain.histories.history import History
 
 
 def smallest(verdicts: Sequence[Verdict]) -> History | None:
-    """The fewest operations that prove a violation by themselves, None if no checker has named any.
+    """Return the smallest self-contained counterexample as a history, or None if no checker found one.
 
-    Operations of which only the call counts have no outcome there.
+    Operations that matter only through their invocation have no outcome in it.
     """
     proofs = [evidence.constraints for verdict in verdicts for evidence in verdict.evidence if evidence.is_proof]
     return History(min(proofs, key=lambda proof: len(proof))) if proofs else None

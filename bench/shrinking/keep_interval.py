@@ -1,4 +1,7 @@
-"""Cuts a stretch of time out of a test that repeats a failing run, and moves it to the start."""
+"""Keeps only one time interval of a test (an *excerpt*), and moves it to the start.
+
+A `test` argument must be a pinned version of `clues.run` (see pinned_test.py).
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -16,19 +19,19 @@ from .failure_hints import FailureHints, operations_of_requests
 from .passes import whole
 
 LEAD: Final = 200 * MILLISECOND
-"""For how long before its first fault an excerpt has requests. They open connections, and write the first values."""
+"""How long an excerpt's requests precede its first fault. They open connections and write initial values."""
 HEAD_STARTS: Final = (128, 32, 8, 2)
 """How long before a fault a request is made so that the fault hits its work, in multiples of a request's duration."""
 AT_ONCE, KINDS = 4, 3
-"""So many requests are made together, for each of so many kinds, to see whether they race."""
+"""To provoke a race, send `AT_ONCE` concurrent requests for each of the `KINDS` most common operation types."""
 NEXT_FAULTS: Final = 3
-"""So many faults after a request are suspected of having hit its work."""
+"""The number of faults after a request that are suspected of interrupting its work."""
 
 
 def late_excerpt(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """The test from the last calm moment before its failure, if that saves enough time. `test` repeats the run.
+    """Yield the excerpt from the last fault-free moment before the failure, if that saves enough time.
 
-    The excerpt has a fault, if the run had one until then. It begins when the run first served a client.
+    It includes a fault if the run had one by then, and is moved to the time at which the run first served a client.
     """
     spans = sorted((span for span in clues.spans.values() if span[0] <= clues.end), reverse=True)
     begin = min(clues.begin, spans[0][0] if spans else clues.begin) - LEAD
@@ -41,60 +44,62 @@ def late_excerpt(clues: FailureHints, test: Test) -> Iterator[Test]:
 
 
 def last_scene(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """Only the last faults, if the evidence reaches further back. Their requests may give other evidence."""
+    """Keep only the last faults, even if the counterexample starts earlier. They may produce another one."""
     late = list(late_excerpt(clues, test))
     return (each for each in late_excerpt(changed(clues, begin=clues.end), test) if each not in late)
 
 
 def early_excerpt(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """The test up to its failure, if that saves enough time. `test` repeats the run."""
+    """Yield the test truncated at its failure, if that saves enough time."""
     if clues.end - clues.run.record.started_at < test.time - LEAD:
         yield from _excerpt(clues, test, 0, 0)
 
 
 def requests_before_fault(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """For each suspect fault, a test with that fault and a few requests just before it. `test` repeats the run.
+    """For each suspect fault, yield a test with that fault and a few requests just before it.
 
-    A check may fail because a fault has hit work that follows an answer, such as a job in a queue. In the run, that
-    work may have waited behind other jobs or for a retry. Alone, it is hit only if it is requested later.
+    A check may fail because a fault interrupted work that follows a response, such as a queued job. In the original
+    run, that work may have waited for other jobs or a retry. Alone, it is hit only if it is requested later.
     """
     record, kinds = clues.run.record, {each.f for each in clues.evidence}
     if not any(each.is_check for each in record.findings):
         return
     durations = {
-        place: (each.completed or 0) - each.invoked
-        for place, each in operations_of_requests(clues.run, test).items()
-        if each.outcome == "ok" and test.requests[place].at is not None and (each.f in kinds or not kinds)
+        index: (each.completed or 0) - each.invoked
+        for index, each in operations_of_requests(clues.run, test).items()
+        if each.outcome == "ok" and test.requests[index].at is not None and (each.f in kinds or not kinds)
     }
     if len(durations) <= len(HEAD_STARTS):
         return
-    began, usual = record.started_at, median_low(durations.values())
+    began, median_duration = record.started_at, median_low(durations.values())
     first, since = _first_served(clues) - began, min((each.invoked for each in clues.evidence), default=began)
     plain, last = with_plain_faults(clues, test), [each for each in test.requests if each.at is None]
     later_faults = [(start, stop) for start, stop in clues.spans.values() if since <= start < began + test.time]
     for start, stop in later_faults[:NEXT_FAULTS]:
-        if moments := [at for times in HEAD_STARTS if (at := start - began - times * usual) >= first]:
-            timed = (changed(test.requests[place], at=at) for place, at in zip(durations, moments, strict=False))
+        if moments := [at for times in HEAD_STARTS if (at := start - began - times * median_duration) >= first]:
+            timed = (changed(test.requests[index], at=at) for index, at in zip(durations, moments, strict=False))
             yield from _excerpt(changed(clues, end=stop), replace(plain, requests=(*timed, *last)), moments[0], first)
 
 
 def requests_at_once(clues: FailureHints, test: Test) -> Iterator[Test]:
-    """For the commonest kinds of requests, a test with a few of them together and no fault. `test` repeats the run.
+    """For each of the most common operation types, yield a fault-free test with a few concurrent requests.
 
-    A check that names no operation, such as one of a total, often fails for a race between requests.
+    A check that names no operation, such as a check of a total, often fails because requests race.
     """
     if clues.kind != "check" or clues.evidence or test.clients < 2:
         return
     first, threads = _first_served(clues) - clues.run.record.started_at, range(min(AT_ONCE, test.clients))
     for f, _ in Counter(each.f for each in test.requests).most_common(KINDS):
-        alike = (each for each in test.requests if each.f == f)
-        requests = tuple(changed(each, at=first, thread=thread) for thread, each in zip(threads, alike, strict=False))
+        same_type = (each for each in test.requests if each.f == f)
+        requests = tuple(
+            changed(each, at=first, thread=thread) for thread, each in zip(threads, same_type, strict=False)
+        )
         if 1 < len(requests) < len(test.requests):
             yield replace(test, requests=requests, schedule=(), time=first + LEAD)
 
 
 def with_plain_faults(clues: FailureHints, test: Test) -> Test:
-    """The test with faults that begin and end at the times at which they did, where a time can stand for a trigger."""
+    """Replace fault triggers with the recorded start times and durations, wherever a time is precise enough."""
     effects = {each.unit: each for each in clues.run.record.effects}
 
     def plain(fault: Fault) -> Fault:
@@ -107,17 +112,17 @@ def with_plain_faults(clues: FailureHints, test: Test) -> Test:
     return replace(test, schedule=tuple(map(plain, test.schedule)))
 
 
-def _first_served(clues: FailureHints) -> int:
-    """The time of the world's clock at which the first successful request was made."""
-    served = (each.invoked for each in clues.run.history.operations if each.outcome == "ok")
-    return min(served, default=clues.run.record.started_at)
+def _first_served(hints: FailureHints) -> int:
+    """Return the invocation time of the first successful operation, on the mode's clock."""
+    served = (each.invoked for each in hints.run.history.operations if each.outcome == "ok")
+    return min(served, default=hints.run.record.started_at)
 
 
-def _excerpt(clues: FailureHints, test: Test, begin: int, to: int) -> Iterator[Test]:
-    """The requests and faults from the time `begin` of the test until its failure, moved `to` an earlier time."""
-    began, by = clues.run.record.started_at, begin - to
-    end = min(test.time, clues.end + MILLISECOND - began)
-    units = {unit for unit, (start, _) in clues.spans.items() if begin <= start - began < end}
+def _excerpt(hints: FailureHints, test: Test, begin: int, to: int) -> Iterator[Test]:
+    """Yield the part of the test from time `begin` until its failure, shifted to start at time `to`."""
+    began, shift = hints.run.record.started_at, begin - to
+    end = min(test.time, hints.end + MILLISECOND - began)
+    units = {unit for unit, (start, _) in hints.spans.items() if begin <= start - began < end}
 
     def moved(fault: Fault) -> Fault:
         if fault.after_heal or fault.in_first_start:
@@ -126,34 +131,36 @@ def _excerpt(clues: FailureHints, test: Test, begin: int, to: int) -> Iterator[T
             fault = replace(fault, until=None)
         at = fault.at
         if isinstance(at, Trigger) and (at.follows in units or (at.follows is None and at.after >= begin)):
-            return replace(fault, at=replace(at, after=max(0, at.after - by)))
+            return replace(fault, at=replace(at, after=max(0, at.after - shift)))
         if isinstance(at, Trigger) and _needs_its_moment(fault):
             return replace(fault, at=replace(at, after=to, follows=None))
-        timed = _at_its_start(clues, fault)
-        return replace(timed, at=timed.begins - by)
+        timed = _at_its_start(hints, fault)
+        return replace(timed, at=timed.begins - shift)
 
-    is_late = end == test.time or clues.kind == "liveness"  # The failure may need what follows the heal.
-    kept = (
+    is_late = end == test.time or hints.kind == "liveness"  # The failure may need what follows the heal.
+    faults = (
         fault
         for fault in test.schedule
         if fault.unit in units or fault.in_first_start or (is_late and fault.after_heal)
     )
-    timed = (changed(each, at=each.at - by) for each in test.requests if each.at is not None and begin <= each.at < end)
+    timed = (
+        changed(each, at=each.at - shift) for each in test.requests if each.at is not None and begin <= each.at < end
+    )
     requests = (*timed, *(each for each in test.requests if is_late and each.at is None))
     if requests and begin < end:
-        yield replace(test, time=end - by, requests=requests, schedule=whole(tuple(map(moved, kept))))
+        yield replace(test, time=end - shift, requests=requests, schedule=whole(tuple(map(moved, faults))))
 
 
-def _at_its_start(clues: FailureHints, fault: Fault) -> Fault:
-    """A fault that has begun in the run, with that time in place of its trigger."""
-    effect = next(each for each in clues.run.record.effects if each.unit == fault.unit)
+def _at_its_start(hints: FailureHints, fault: Fault) -> Fault:
+    """Replace a fault's trigger with its recorded start time."""
+    effect = next(each for each in hints.run.record.effects if each.unit == fault.unit)
     on = fault.on
     if on == "trigger":  # The `targets` of a partition would be the nodes on both sides.
         at_leader = isinstance(fault.at, Trigger) and fault.at.node == "primaries"
-        on = "primaries" if at_leader else ",".join(clues.run.timing.aimed_at.get(fault.unit, ())) or "one"
-    return replace(fault, at=(effect.started or 0) - clues.run.record.started_at, on=on)
+        on = "primaries" if at_leader else ",".join(hints.run.timing.aimed_at.get(fault.unit, ())) or "one"
+    return replace(fault, at=(effect.started or 0) - hints.run.record.started_at, on=on)
 
 
 def _needs_its_moment(fault: Fault) -> bool:
-    """Whether it must fall between two calls of a server. A time would not hit that place in another run."""
+    """Whether the fault must fall between two calls of a server, which a fixed time would miss in another run."""
     return isinstance(fault.at, Trigger) and fault.at.moment in ("point", "writes", "sync_start", "sync_done", "caught")

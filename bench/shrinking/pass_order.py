@@ -1,8 +1,8 @@
-"""The order of the steps: first the cuts that the clues suggest, and then, where trials are cheap, rounds of all steps.
+"""Orders the shrinking passes: first the guided cuts, and then, if attempts are cheap, rounds of all reductions.
 
-Once faults and operations are data, the seed decides only how long messages take, and what is drawn within a fault. A
-failure that needs some order of messages is lost with any change, and often is there again with another seed. For real
-servers another seed elects another leader, so it seldom helps once few clients are left.
+Once faults and requests are pinned, the seed determines only message delays and the random choices within a fault. A
+failure that needs a certain message order is lost with any change, but often returns with another seed. With external
+programs, another seed elects another leader, so it rarely helps once few clients are left.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -39,7 +39,7 @@ FEW_SEEDS, MANY_SEEDS = 4, 24
 SEEDS_OF_RACE, SEEDS_OF_RARE_RACE = 100, 1000
 """The number of seeds for a test of a few requests that needs one order of its messages: at first, and last."""
 POLISH: Final = 15
-"""The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
+"""The budget of the passes that only improve readability, in reruns of the failed run."""
 WALK, SIMPLER_WALK, REROLL, RESTART, RARE_RACE = 30, 15, 15, 15, 150
 """The budgets of these passes, in reruns of the failed run."""
 FEW_REQUESTS: Final = 8
@@ -47,7 +47,7 @@ FEW_REQUESTS: Final = 8
 
 
 def schedule(seeds: int) -> list[Pass]:
-    """The passes of a search that can afford so many other `seeds` for each proposal."""
+    """Return the passes in order. `seeds` is the affordable number of extra seeds per candidate."""
     passes: list[Pass] = [
         partial(_smaller_walk, seeds=seeds) if seeds else _shorter_walk,
         _first_cut,
@@ -76,7 +76,7 @@ def schedule(seeds: int) -> list[Pass]:
         _rare_race,
         _round((*SMALL, *FINE), few),
         _repeated(_round((*SMALL, *FINE), seeds)),
-        lambda trials: trials.allow(POLISH),
+        lambda attempts: attempts.allow(POLISH),
         _round(FINE, few),
     ]
 
@@ -91,7 +91,7 @@ def finish(trials: ShrinkAttempts) -> None:
 
 
 def _shorter_walk(trials: ShrinkAttempts) -> None:
-    """For costly attempts. Each scene that stays adds an election whose winner later cuts must preserve by luck."""
+    """Shorten a churn plan if attempts are costly. Each step left adds an election that later cuts may change."""
     with trials.separate_budget(WALK):
         while len(trials.smallest.plan.walk) > 1:
             attempts = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
@@ -99,54 +99,54 @@ def _shorter_walk(trials: ShrinkAttempts) -> None:
                 return
 
 
-def _smaller_walk(trials: ShrinkAttempts, seeds: int) -> None:
-    """Where attempts are cheap, a walk is reduced by its scenes with several seeds, on a budget of its own."""
-    if not trials.smallest.plan.walk:
+def _smaller_walk(attempts: ShrinkAttempts, seeds: int) -> None:
+    """Shorten and simplify a churn plan if attempts are cheap, using several seeds and a separate budget."""
+    if not attempts.smallest.plan.walk:
         return
     few = min(FEW_SEEDS, seeds)
-    with trials.separate_budget(WALK):
-        is_short = len(trials.smallest.plan.walk) <= SHORT_WALK
-        if not is_short and not trials.first(walk_tails(trials.smallest), 1):
-            _excerpt_of_walk(trials, seeds)
+    with attempts.separate_budget(WALK):
+        is_short = len(attempts.smallest.plan.walk) <= SHORT_WALK
+        if not is_short and not attempts.first(walk_tails(attempts.smallest), 1):
+            _excerpt_of_walk(attempts, seeds)
         for count in (0, few, seeds):
-            trials.first(walk_tails(trials.smallest), count)
-    with trials.separate_budget(SIMPLER_WALK):
+            attempts.first(walk_tails(attempts.smallest), count)
+    with attempts.separate_budget(SIMPLER_WALK):
         for step in (plainer_scenes, fewer_walk_scenes):
-            if trials.smallest.plan.walk:  # `ShrinkAttempts.first` may have turned it into fixed requests.
-                trials.take(partial(step, trials.smallest), few)
+            if attempts.smallest.plan.walk:  # `ShrinkAttempts.first` may have turned it into fixed requests.
+                attempts.take(partial(step, attempts.smallest), few)
 
 
-def _excerpt_of_walk(trials: ShrinkAttempts, seeds: int) -> None:
-    """Find a few consecutive scenes of a long walk that fail alone."""
-    suspects = tails_before_damage(trials.smallest, trials.has_related_failure)
+def _excerpt_of_walk(attempts: ShrinkAttempts, seeds: int) -> None:
+    """Find a few consecutive steps of a long churn plan that fail alone."""
+    suspects = tails_before_damage(attempts.smallest, attempts.has_related_failure)
     for count in (0, min(FEW_SEEDS, seeds), seeds):
-        if trials.first(suspects, count):
+        if attempts.first(suspects, count):
             return
-        if trials.first(walk_windows(trials.smallest), count // FEW_SEEDS):
+        if attempts.first(walk_windows(attempts.smallest), count // FEW_SEEDS):
             return
 
 
-def _specific_messages(trials: ShrinkAttempts) -> None:
+def _specific_messages(attempts: ShrinkAttempts) -> None:
     """Keep the messages that were lost. Their delays still change, so the race needs some seeds."""
-    if not _is_large(trials):
+    if not _is_large(attempts):
         return
-    cores = list(guided_passes.cores_with_specific_messages(clues_of(trials.smallest)))
-    with trials.separate_budget(REROLL):
-        if any(trials.first(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
-            _cuts(guided_passes.fewer_faults)(trials)
+    cores = list(guided_passes.cores_with_specific_messages(clues_of(attempts.smallest)))
+    with attempts.separate_budget(REROLL):
+        if any(attempts.first(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
+            _cuts(guided_passes.fewer_faults)(attempts)
 
 
 def _rare_race(trials: ShrinkAttempts) -> None:
     """The other requests may only select the delays of a race. A test without them is cheap enough for many seeds."""
     if not _is_large(trials):
         return
-    clues = clues_of(trials.smallest)
-    widened = list(guided_passes.cores_with_one_message_class(clues))
+    hints = clues_of(trials.smallest)
+    widened = list(guided_passes.cores_with_one_message_class(hints))
     attempts = (
         (widened, FEW_SEEDS),
         (widened, MANY_SEEDS),
         (widened, SEEDS_OF_RACE),
-        (guided_passes.racing_core(clues), SEEDS_OF_RARE_RACE),
+        (guided_passes.racing_core(hints), SEEDS_OF_RARE_RACE),
     )
     with trials.separate_budget(RARE_RACE):
         is_found = any(trials.first(tests, seeds) for tests, seeds in attempts)
@@ -154,96 +154,98 @@ def _rare_race(trials: ShrinkAttempts) -> None:
         trials.allow_at_least(RESTART)
 
 
-def _reroll(trials: ShrinkAttempts) -> None:
+def _reroll(attempts: ShrinkAttempts) -> None:
     """Look for a timing with which the most suspect requests fail almost alone."""
-    with trials.separate_budget(REROLL):
-        _cuts(guided_passes.with_slack, guided_passes.with_time_to_settle)(trials)
-        while _is_large(trials):
-            if not trials.first(guided_passes.rerolled_cores(clues_of(trials.smallest))):
+    with attempts.separate_budget(REROLL):
+        _cuts(guided_passes.with_slack, guided_passes.with_time_to_settle)(attempts)
+        while _is_large(attempts):
+            if not attempts.first(guided_passes.rerolled_cores(clues_of(attempts.smallest))):
                 return
 
 
-def _restart_while_large(trials: ShrinkAttempts) -> None:
+def _restart_while_large(attempts: ShrinkAttempts) -> None:
     """A request that seemed necessary may only have changed the timing of a larger test, so it gets another attempt."""
-    while _is_large(trials):
-        before = len(trials.smallest.test.requests)
-        _reroll(trials)
-        trials.allow_at_least(RESTART)
-        _cuts(guided_passes.shorter_run, guided_passes.fewer_faults, guided_passes.fewer_requests)(trials)
-        if len(trials.smallest.test.requests) > guided_passes.MOST * before:
+    while _is_large(attempts):
+        before = len(attempts.smallest.test.requests)
+        _reroll(attempts)
+        attempts.allow_at_least(RESTART)
+        _cuts(guided_passes.shorter_run, guided_passes.fewer_faults, guided_passes.fewer_requests)(attempts)
+        if len(attempts.smallest.test.requests) > guided_passes.MOST * before:
             return
 
 
-def _first_cut(trials: ShrinkAttempts) -> bool:
+def _first_cut(attempts: ShrinkAttempts) -> bool:
     """Find a test with fixed faults and requests that fails."""
-    return _has_requests(trials) or any(trials.first(*each) for each in _first_attempts(clues_of(trials.smallest)))
+    return _has_requests(attempts) or any(
+        attempts.first(*each) for each in _first_attempts(clues_of(attempts.smallest))
+    )
 
 
-def _first_attempts(clues: FailureHints) -> Iterator[tuple[Sequence[Test], int]]:
-    """Tests that may repeat the failure of a run, the cheapest first, and how many other seeds each gets.
+def _first_attempts(hints: FailureHints) -> Iterator[tuple[Sequence[Test], int]]:
+    """Yield batches of pinned tests that may reproduce the failure, the cheapest first, each with a seed count.
 
-    Even the whole test has another timing than the run, because only an outage asks for roles so often. If it passes,
-    the failure needs luck, and a short trial has that as often as a long one.
+    Even the complete pinned test differs in timing from the run, because only an outage polls roles so often. If it
+    passes, the failure depends on chance, and a short attempt is as likely to hit it as a long one.
     """
-    wholes = sorted(chosen(clues.run), key=lambda test: not has_evidence(clues, test))
-    lates: list[Test] = []
-    if wholes and has_evidence(clues, wholes[0]):
-        whole = guided_passes.until_first_symptom(clues, wholes[0])
-        early, lates = list(early_excerpt(clues, whole)), list(late_excerpt(clues, whole))
+    full_tests = sorted(chosen(hints.run), key=lambda test: not has_evidence(hints, test))
+    late_excerpts: list[Test] = []
+    if full_tests and has_evidence(hints, full_tests[0]):
+        whole = guided_passes.until_first_symptom(hints, full_tests[0])
+        early, late_excerpts = list(early_excerpt(hints, whole)), list(late_excerpt(hints, whole))
         from_start = (*early, whole)[0]
-        guesses = list(guided_passes.guesses(changed(clues, run=changed(clues.run, test=whole))))
+        guesses = list(guided_passes.guesses(changed(hints, run=changed(hints.run, test=whole))))
         yield guesses, 0
         yield list(with_frequent_resets(guesses)), FEW_SEEDS
-        yield [*requests_at_once(clues, whole), *requests_before_fault(clues, whole)], 0
-        lates = [*last_scene(clues, whole), *lates]
-        for late in lates:
-            # Together, its trials cost no more than one trial from the start.
+        yield [*requests_at_once(hints, whole), *requests_before_fault(hints, whole)], 0
+        late_excerpts = [*last_scene(hints, whole), *late_excerpts]
+        for late in late_excerpts:
+            # Together, these attempts cost no more than one attempt from the start.
             yield [late], min(FEW_SEEDS, len(from_start.requests) // len(late.requests) - 1)
-        yield [*beginnings_with_end(clues, from_start), *with_short_waits(clues, from_start)], 0
-        yield [*early, *with_short_waits(clues, whole), whole], 0
-    yield wholes, 0
-    yield lates[-1:], MANY_SEEDS
-    yield wholes, FEW_SEEDS
-    yield wholes, MANY_SEEDS
+        yield [*beginnings_with_end(hints, from_start), *with_short_waits(hints, from_start)], 0
+        yield [*early, *with_short_waits(hints, whole), whole], 0
+    yield full_tests, 0
+    yield late_excerpts[-1:], MANY_SEEDS
+    yield full_tests, FEW_SEEDS
+    yield full_tests, MANY_SEEDS
 
 
-def _cuts(*some: Cut) -> Pass:
-    def take(trials: ShrinkAttempts) -> None:
-        if not _has_requests(trials):
+def _cuts(*cuts: Cut) -> Pass:
+    def take(attempts: ShrinkAttempts) -> None:
+        if not _has_requests(attempts):
             return
-        for cut in some:
-            trials.take(partial(cut, clues_of(trials.smallest)))
+        for cut in cuts:
+            attempts.take(partial(cut, clues_of(attempts.smallest)))
 
     return take
 
 
-def _round(some: Sequence[Reduction], seeds: int) -> Pass:
-    def take(trials: ShrinkAttempts) -> None:
-        if _has_requests(trials):
-            trials.take(partial(guided_passes.each_plain_fault, clues_of(trials.smallest)), seeds)
-            for step in some:
-                trials.take(partial(step, trials.smallest.test), seeds)
+def _round(reductions: Sequence[Reduction], seeds: int) -> Pass:
+    def take(attempts: ShrinkAttempts) -> None:
+        if _has_requests(attempts):
+            attempts.take(partial(guided_passes.each_plain_fault, clues_of(attempts.smallest)), seeds)
+            for step in reductions:
+                attempts.take(partial(step, attempts.smallest.test), seeds)
 
     return take
 
 
 def _repeated(once: Pass) -> Pass:
-    """The pass again and again, until the test gets no smaller."""
+    """Return a pass that repeats `once` until the test stops getting smaller."""
 
-    def take(trials: ShrinkAttempts) -> None:
+    def take(attempts: ShrinkAttempts) -> None:
         size = None
-        while size != (size := _size(trials.smallest.test)):
-            once(trials)
+        while size != (size := _size(attempts.smallest.test)):
+            once(attempts)
 
     return take
 
 
-def _has_requests(trials: ShrinkAttempts) -> bool:
-    return trials.result is not None and bool(trials.result.test.requests)
+def _has_requests(attempts: ShrinkAttempts) -> bool:
+    return attempts.result is not None and bool(attempts.result.test.requests)
 
 
-def _is_large(trials: ShrinkAttempts) -> bool:
-    return _has_requests(trials) and len(trials.smallest.test.requests) > FEW_REQUESTS
+def _is_large(attempts: ShrinkAttempts) -> bool:
+    return _has_requests(attempts) and len(attempts.smallest.test.requests) > FEW_REQUESTS
 
 
 def _size(test: Test) -> tuple[int, ...]:

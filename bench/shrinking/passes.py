@@ -1,11 +1,11 @@
-"""The steps that simplify a test, for example by removing faults.
+"""Reductions that simplify a test, for example by removing faults.
 
-Each step proposes tests that are simpler than the last failing test, the largest change first. The search reports for
-each proposal whether it fails too:
+A reduction is a generator that yields candidates simpler than the last failing test, the largest change first. The
+caller sends back whether each candidate still fails:
 
-    proposals = fewer_faults(test)
-    proposal = next(proposals)
-    proposal = proposals.send(fails(proposal))  # and so on, until it has no more
+    candidates = fewer_faults(test)
+    candidate = next(candidates)
+    candidate = candidates.send(fails(candidate))  # and so on, until StopIteration
 """
 
 import re
@@ -35,8 +35,7 @@ Reduction: TypeAlias = Callable[[Test], Candidates]
 
 
 def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
-    """Nothing happens after some time, but for what is asked in the end. The time is halved between what is too early
-    and what is late enough."""
+    """Bisect for the earliest end at which the test still fails. Final requests are kept."""
     early, late = 0, test.time
     while late - early > max(precision, late // 8):
         time = (early + late) // 2
@@ -48,7 +47,7 @@ def earlier_end(test: Test, precision: int = MILLISECOND) -> Candidates:
 
 
 def shorter_waits(test: Test) -> Candidates:
-    """Time in which nothing is planned passes sooner, the longest first."""
+    """Shorten one gap between scheduled events, trying the longest first."""
     begins = (fault.begins for fault in test.schedule)
     planned = {0, *begins, *(each.at for each in test.requests if each.at is not None)}
     moments = sorted(moment for moment in planned if moment < test.time)
@@ -60,17 +59,16 @@ def shorter_waits(test: Test) -> Candidates:
 
 
 def fewer_requests(test: Test) -> Candidates:
-    """Clients ask less."""
     yield from fewer(test.requests, partial(_with_requests, test))
 
 
 def fewer_faults(test: Test) -> Candidates:
-    """Faults are left out, with those that follow them."""
+    """Remove faults, together with the faults that depend on them."""
     yield from fewer(test.schedule, partial(_with_schedule, test))
 
 
 def fewer_clients(test: Test) -> Candidates:
-    """What one client asks, another one does."""
+    """Merge clients by reassigning one client's requests to another."""
     test = _with_threads(test, {})
     yield test
     for gone in range(test.clients - 1, 0, -1):
@@ -82,7 +80,7 @@ def fewer_clients(test: Test) -> Candidates:
 
 
 def fewer_servers(test: Test) -> Candidates:
-    """As few servers as will do. A request that names a removed server, such as a final read, names a free one."""
+    """Find the fewest servers that fail. Redirect requests that name a removed server, such as final reads."""
     system = resolve(test)[0]
     named = [name for name in deploy(system, test).servers if any(each.input == name for each in test.requests)]
     for servers in range(1, test.servers):
@@ -100,7 +98,7 @@ def fewer_servers(test: Test) -> Candidates:
 
 
 def fewer_keys(test: Test) -> Candidates:
-    """What is asked of one key is asked of another."""
+    """Merge keys into the first key, one at a time."""
     keys = list(dict.fromkeys(each.key for each in test.requests))
     for gone in keys[:0:-1]:
         requests = tuple(changed(each, key=keys[0]) if each.key == gone else each for each in test.requests)
@@ -110,7 +108,7 @@ def fewer_keys(test: Test) -> Candidates:
 
 
 def simpler_values(test: Test) -> Candidates:
-    """Small numbers for large ones: the same for the same, and in the same order. An `$ID` stays large."""
+    """Replace positive integers with 1, 2, 3, …, preserving equality and order. An `$ID` stays large."""
     if test.workload == TESTS:
         return
     numbers = sorted({number for each in test.requests for number in _numbers(each.input) if number > 0})
@@ -119,7 +117,7 @@ def simpler_values(test: Test) -> Candidates:
 
 
 def shorter_texts(test: Test) -> Candidates:
-    """Texts have fewer words: one, or a half of them."""
+    """Shorten strings to their first word, or else to half their words."""
     for part in (0, 2):
         requests = tuple(changed(each, input=_shortened(each.input, part)) for each in test.requests)
         if requests != test.requests and (yield replace(test, requests=requests)):
@@ -127,64 +125,64 @@ def shorter_texts(test: Test) -> Candidates:
 
 
 def shorter_faults(test: Test) -> Candidates:
-    """Each fault lasts less."""
-    for place in range(len(test.schedule)):
+    """Shorten each fault to 1/8, 1/2 or 3/4 of its duration."""
+    for index in range(len(test.schedule)):
         for eighths in (1, 4, 6):
-            fault = test.schedule[place]
-            shorter = _with_fault(test, place, replace(fault, lasts=max(MILLISECOND, fault.lasts * eighths // 8)))
+            fault = test.schedule[index]
+            shorter = _with_fault(test, index, replace(fault, lasts=max(MILLISECOND, fault.lasts * eighths // 8)))
             if (yield shorter):
                 test = shorter
                 break
 
 
 def simpler_faults(test: Test) -> Candidates:
-    """Faults hit all messages instead of some."""
-    for place, fault in enumerate(test.schedule):
+    """Make each probabilistic fault hit all messages."""
+    for index, fault in enumerate(test.schedule):
         if 0 < fault.rate < 1:
-            proposal = _with_fault(test, place, replace(fault, rate=1.0))
+            proposal = _with_fault(test, index, replace(fault, rate=1.0))
             if (yield proposal):
                 test = proposal
 
 
 def fewer_old_messages(test: Test) -> Candidates:
-    """Old messages of one class are repeated instead of all, and on the links of one server."""
-    for place, fault in enumerate(test.schedule):
+    """Limit the redelivery of old messages to one message class, and to one server's links."""
+    for index, fault in enumerate(test.schedule):
         if fault.family != "old-messages":
             continue
         servers = deploy(resolve(test)[0], test).servers
         for field, choices in (("type", messages_of(servers)), ("on", tuple(servers))):
-            if getattr(test.schedule[place], field) not in ("", "all"):
+            if getattr(test.schedule[index], field) not in ("", "all"):
                 continue
             for choice in choices:
-                proposal = _with_fault(test, place, replace(test.schedule[place], **{field: choice}))
+                proposal = _with_fault(test, index, replace(test.schedule[index], **{field: choice}))
                 if (yield proposal):
                     test = proposal
                     break
 
 
 def rounder_times(test: Test) -> Candidates:
-    """Times are whole tens or hundreds of milliseconds: all of them, or those of one fault or request."""
+    """Round all times at once, or else the times of one fault or request at a time."""
     rounded = tuple(each if each.at is None else changed(each, at=_round(each.at)) for each in test.requests)
     schedule = tuple(map(_rounded, test.schedule))
     proposal = _with_room(replace(test, schedule=schedule), rounded)
     if (yield proposal):
         return
-    for place, fault in enumerate(test.schedule):
-        proposal = _with_fault(test, place, _rounded(fault))
+    for index, fault in enumerate(test.schedule):
+        proposal = _with_fault(test, index, _rounded(fault))
         if (yield proposal):
             test = proposal
-    for place, request in enumerate(rounded):
-        proposal = _with_room(test, (*test.requests[:place], request, *test.requests[place + 1 :]))
+    for index, request in enumerate(rounded):
+        proposal = _with_room(test, (*test.requests[:index], request, *test.requests[index + 1 :]))
         if (yield proposal):
             test = proposal
 
 
 def numbered_faults(test: Test) -> Candidates:
-    """The faults are numbered by their positions, so that a test need not give their numbers."""
-    numbers = {fault.unit: place for place, fault in enumerate(test.schedule)}
+    """Renumber faults by position, so that a regression test can omit their ids."""
+    numbers = {fault.unit: index for index, fault in enumerate(test.schedule)}
 
     def selector(text: str) -> str:
-        return re.sub(r"\b(unit|others|rest):(\d+)", lambda found: f"{found[1]}:{numbers[int(found[2])]}", text)
+        return re.sub(r"\b(unit|others|rest):(\d+)", lambda match: f"{match[1]}:{numbers[int(match[2])]}", text)
 
     def trigger(moment: T) -> T:
         if not isinstance(moment, Trigger):
@@ -201,7 +199,7 @@ def numbered_faults(test: Test) -> Candidates:
 
 
 SHORT: Final = 50 * MILLISECOND
-"""Nobody minds so long a wait."""
+"""Gaps up to this length are not worth shortening."""
 RENAMINGS: Final = 4
 """How many choices of other servers are tried for the requests that name removed ones."""
 SMALL: Final[Sequence[Reduction]] = (
@@ -212,15 +210,15 @@ SMALL: Final[Sequence[Reduction]] = (
     fewer_clients,
     shorter_waits,
 )
-"""The steps that leave little of a test."""
+"""The reductions that make a test smaller."""
 FINE: Final[Sequence[Reduction]] = (
     fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
 )  # fmt: skip
-"""What makes the rest easy to read."""
+"""The reductions that make it easier to read."""
 
 
 def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) -> Candidates:
-    """The test without all of the items, without halves of them, quarters, … and each one, the last first."""
+    """Try removing all items, then halves, quarters and so on down to single items, working from the end."""
     size = len(items)
     while size:
         end = len(items)
@@ -234,19 +232,19 @@ def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None]) ->
 
 
 def fewer_by_chance(chances: Mapping[T, float], make: Callable[[set[T]], Test | None]) -> Candidates:
-    """The test with fewer items, given the chance that the failure needs each. This takes fewer trials than `fewer`.
+    """Remove items, given the probability that the failure requires each. This takes fewer attempts than `fewer`.
 
-    Each proposal leaves out the least likely items, as many as promise the greatest gain. If it passes, one of them is
-    needed, and their chances rise by Bayes' rule (Wang et al. 2021, "Probabilistic Delta Debugging").
+    Each candidate omits the least likely items, as many as maximize the expected gain. If it passes, one of them is
+    required, and their probabilities rise by Bayes' rule (Wang et al. 2021, "Probabilistic Delta Debugging").
     """
     chances = dict(chances)
-    while doubted := sorted((item for item in reversed(chances) if chances[item] < 1), key=chances.__getitem__):
-        none_needed = list(accumulate((1 - chances[item] for item in doubted), mul))
-        count = max(range(len(doubted), 0, -1), key=lambda count: count * none_needed[count - 1])
-        gone = doubted[:count]
-        proposal = make(chances.keys() - gone)
+    while undecided := sorted((item for item in reversed(chances) if chances[item] < 1), key=chances.__getitem__):
+        none_needed = list(accumulate((1 - chances[item] for item in undecided), mul))
+        count = max(range(len(undecided), 0, -1), key=lambda count: count * none_needed[count - 1])
+        omitted = undecided[:count]
+        proposal = make(chances.keys() - omitted)
         fails = proposal is not None and (yield proposal)
-        for item in gone:
+        for item in omitted:
             if fails:
                 del chances[item]
             else:
@@ -254,7 +252,7 @@ def fewer_by_chance(chances: Mapping[T, float], make: Callable[[set[T]], Test | 
 
 
 def whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
-    """The faults without those that refer to one that is missing."""
+    """Remove the faults that depend, directly or indirectly, on a fault that is not in the schedule."""
     units = {fault.unit for fault in schedule}
     left = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
     return schedule if len(left) == len(schedule) else whole(left)
@@ -276,7 +274,7 @@ def _with_schedule(test: Test, schedule: tuple[Fault, ...]) -> Test:
 
 
 def _sooner(test: Test, since: int, by: int) -> Test:
-    """The test with all that is planned for that time or later so much sooner (nanoseconds)."""
+    """Move everything scheduled at or after `since` earlier by `by` nanoseconds."""
 
     def moved(fault: Fault) -> Fault:
         if fault.begins < since:
@@ -291,12 +289,12 @@ def _sooner(test: Test, since: int, by: int) -> Test:
     return replace(test, time=test.time - by, requests=tuple(requests), schedule=tuple(map(moved, test.schedule)))
 
 
-def _with_fault(test: Test, place: int, fault: Fault) -> Test:
-    return replace(test, schedule=(*test.schedule[:place], fault, *test.schedule[place + 1 :]))
+def _with_fault(test: Test, index: int, fault: Fault) -> Test:
+    return replace(test, schedule=(*test.schedule[:index], fault, *test.schedule[index + 1 :]))
 
 
 def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
-    """The test with other threads in the place of some, and without those that ask nothing."""
+    """Reassign requests as `others` maps their threads, and renumber the threads that still have requests."""
     threads = [others.get(each.thread or 0, each.thread or 0) for each in test.requests]
     numbers = {thread: number for number, thread in enumerate(sorted(set(threads)))}
     requests = (changed(each, thread=numbers[thread]) for each, thread in zip(test.requests, threads, strict=True))
@@ -306,11 +304,11 @@ def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
 
 
 def _with_renamed_targets(fault: Fault, names: Mapping[str, str]) -> Fault:
-    return replace(fault, on=re.sub(r"[^\s,>]+", lambda found: names.get(found[0], found[0]), fault.on))
+    return replace(fault, on=re.sub(r"[^\s,>]+", lambda match: names.get(match[0], match[0]), fault.on))
 
 
 def _with_room(test: Test, requests: Sequence[Request]) -> Test:
-    """The test with these requests, and a round time in which all of them come."""
+    """Set the test's requests, and round its duration, extending it if the last request needs that."""
     last = max((each.at for each in requests if each.at is not None), default=0)
     time = _round(test.time)
     return replace(test, requests=tuple(requests), time=time if time > last else last + MILLISECOND)
@@ -331,7 +329,7 @@ def _with(value: Value, numbers: Mapping[int, int]) -> Value:
 
 
 def _shortened(value: Value, part: int) -> Value:
-    """The value with one such part of the words of each text in it; 0: with the first word only."""
+    """Keep the first 1/`part` of the words of each string in the value. If `part` is 0, keep only the first word."""
     if isinstance(value, tuple):
         return tuple(_shortened(each, part) for each in value)
     words = value.split() if isinstance(value, str) else []
@@ -345,6 +343,6 @@ def _rounded(fault: Fault) -> Fault:
 
 
 def _round(time: int) -> int:
-    """A time in milliseconds, with two digits that are not 0."""
+    """Round nanoseconds to whole milliseconds with at most two significant digits."""
     step: int = MILLISECOND * 10 ** max(0, len(str(time // MILLISECOND)) - 2)
     return (time + step // 2) // step * step

@@ -1,4 +1,4 @@
-"""Turns a run into a test with fixed faults and operations, in which only the delays are still drawn."""
+"""Converts a run into a *pinned test*, whose faults and requests are fixed data while its delays stay random."""
 
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,11 +19,11 @@ from ..runner.preparation import resolve
 
 
 def chosen(result: RunResult) -> Iterator[Test]:
-    """Tests that ask what clients asked in the run, those that ask least first: one of them fails as it did.
+    """Yield pinned tests that may reproduce the run's failure, starting with the fewest requests.
 
-    What the workload asks in the very end stays there, where the system had its time to settle: a system without fault
-    could seem to have one if that came sooner. What is asked between the faults and the end, so that every client is
-    served, comes while there are faults; these end when they ended.
+    Final requests stay at the end, after the system has had time to settle. If they came earlier, a correct system
+    could appear to fail. The last test also moves the recovery probes into the fault phase, and ends each fault at its
+    recorded time.
     """
     test, record, operations = result.test, result.record, result.history.operations
     plan, began = result.timing.chosen or result.plan.faults, record.started_at
@@ -52,12 +52,12 @@ def chosen(result: RunResult) -> Iterator[Test]:
 
     def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
         if requests:
-            whole = time - began + MILLISECOND
+            duration = time - began + MILLISECOND
             yield replace(
                 test,
                 requests=tuple(requests),
                 schedule=schedule,
-                time=whole,
+                time=duration,
                 faults="none",
                 open_ended=False,
                 plan=None,
@@ -66,8 +66,8 @@ def chosen(result: RunResult) -> Iterator[Test]:
     yield from until(healed, under_faults)
     if absences and record.liveness.since is not None:
         starts = [healed, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
-        asked = [next(_request(test, each) for each in after if each.invoked >= start) for start in starts]
-        yield from until(healed, under_faults + asked, (*faults, *absences))
+        first_probes = [next(_request(test, each) for each in after if each.invoked >= start) for start in starts]
+        yield from until(healed, under_faults + first_probes, (*faults, *absences))
     elif record.liveness.promised and not record.liveness.met:
         last_attempts = {(each.node, each.f): each for each in probes}
         missed = [_request(test, each) for each in last_attempts.values() if each.outcome != "ok"]
@@ -78,20 +78,20 @@ def chosen(result: RunResult) -> Iterator[Test]:
         *(_in_fault_phase(fault, effects[fault.unit], began) for fault in absences if effects[fault.unit].count),
     )
     ended = tuple(replace(fault, lasts=result.timing.lasted(effects[fault.unit], record.ended_at)) for fault in timed)
-    more = list(map(on_time, probes))
+    timed_probes = list(map(on_time, probes))
     begun = min((each.invoked for each in after[len(probes) :]), default=record.ended_at)
-    yield from until(begun, under_faults + more + last, ended)
+    yield from until(begun, under_faults + timed_probes + last, ended)
 
 
 def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed: int) -> Fault:
-    """The fault as late as a warm-up or an outage has made it. An outage becomes a plain fault."""
+    """Delay the fault as the warm-up or an outage did in the run. An outage becomes a timed fault."""
     began = result.record.started_at
     if fault.family in REQUESTS:  # With other requests, it would choose another kind.
         fault = replace(fault, type=effect.kind)
     if fault.outage or fault.in_outage:
         start = (effect.started or 0) - began
         return replace(fault, at=start, lasts=result.timing.lasted(effect, healed), outage=False, linger=0, until=None)
-    if result.plan.chooses_faults and effect.place is None:  # The course has ended it.
+    if result.plan.chooses_faults and effect.place is None:  # A controller ended it.
         fault = replace(fault, lasts=result.timing.lasted(effect, healed))
     due = result.timing.due_at[fault.unit] - began
     at = due if isinstance(fault.at, int) else replace(fault.at, after=max(0, due))
@@ -99,12 +99,12 @@ def _as_it_came(fault: Fault, effect: Effect, result: RunResult, healed: int) ->
 
 
 def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> Iterator[Fault]:
-    """These faults, which have begun, each as long as it may have lasted. None waits for one that did not begin.
+    """Yield the started faults with durations capped by their deadlines, and without waits for unstarted faults.
 
-    The run `began` at this time of the world's clock.
+    `began` is the run's start time on the mode's clock.
     """
     for fault in plan:
-        most = fault.by + began - (effects[fault.unit].started or 0) if fault.by else fault.lasts
+        max_duration = fault.by + began - (effects[fault.unit].started or 0) if fault.by else fault.lasts
         ends = fault.until is None or fault.until.follows is None or fault.until.follows in effects
         at, effect = fault.at, effects[fault.unit]
         if isinstance(at, Trigger) and at.moment == "writes" and not at.type:
@@ -116,21 +116,23 @@ def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> 
                 at = started  # It came after the handler, and not between its writes.
             else:
                 continue
-        yield replace(fault, at=at, lasts=max(1, min(fault.lasts, most)), by=0, until=fault.until if ends else None)
+        yield replace(
+            fault, at=at, lasts=max(1, min(fault.lasts, max_duration)), by=0, until=fault.until if ends else None
+        )
 
 
 def _unconditional(absence: Fault) -> Fault:
-    """A fault after the heal that has begun, without the unit that it follows. So shrinking can remove that unit."""
+    """Remove a recovery-phase fault's dependency on an earlier fault, so that shrinking can remove the earlier one."""
     return replace(absence, at=replace(absence.at, follows=None)) if isinstance(absence.at, Trigger) else absence
 
 
 def _in_fault_phase(absence: Fault, effect: Effect, began: int) -> Fault:
-    """A fault that took servers away after the heal, as a fault of the fault phase with the same time and targets."""
+    """Move a recovery-phase fault into the fault phase, with its recorded time and targets."""
     return replace(absence, at=(effect.started or 0) - began, on=",".join(effect.targets), until=None)
 
 
 def _last(result: RunResult) -> int:
-    """How many operations the workload asks for in the very end, with the reads that were repeated."""
+    """Count the final operations that are pinned without a time, including retried reads."""
     test, first = result.test, result.timing.first_final
     _, workload = resolve(test)
     calls = workload.calls(test, stream(test.seed, "workload", "calls"))
@@ -146,14 +148,14 @@ def _of_new_clients(operations: Sequence[Operation], clients: int) -> set[int]:
 
     That happens at a failover. A test with fixed faults waits for no failovers, so its requests must ask for it.
     """
-    found: set[int] = set()
+    indices: set[int] = set()
     expected = {thread: thread for thread in range(clients)}  # the process of each thread's next operation
     for operation in operations:
         thread = operation.process % clients
         if operation.process != expected[thread]:
-            found.add(operation.index)
+            indices.add(operation.index)
         expected[thread] = operation.process + (clients if operation.outcome == "info" else 0)
-    return found
+    return indices
 
 
 def _request(test: Test, operation: Operation, at: int | None = None, *, new_client: bool = False) -> Request:

@@ -32,10 +32,10 @@ from ..runtimes.registry import runtime_kind_for
 from .code_format import Bracketed, Code, folded, joined
 
 LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
-"""Fields of a test that are written in their own way."""
+"""The `Test` fields that `_arguments` writes separately."""
 TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
-"""So many characters stand in a line, as formatters have it."""
+"""The maximum line length, which is the default of common formatters."""
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
 WHY_ORIGINAL: Final = (
     "The original run, before shrinking. It depends less on the server's exact timing. To confirm a fix, also "
@@ -55,10 +55,10 @@ Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Sta
 
 
 def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
-    """The text of a file with a test. It imports the system, fails as the run did, and passes once that is mended.
+    """Return the source of a pytest file that fails as the run did, and passes once the bug is fixed.
 
-    The file is meant for `folder`. Paths in the test lead from the present working directory, wherever pytest starts.
-    `original` is the test that was shrunk. For real servers it becomes a second test of the file.
+    The file belongs in `folder`. Its paths are relative to the current working directory, wherever pytest starts.
+    `original` is the test before shrinking. For external programs, it becomes a second test in the file.
     """
     test, name = result.test, f"test_{subject(result)}"
     failure = failure_of(result)
@@ -70,7 +70,7 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
         search = command(replace(original, plan=None, heal_on_violation=False))
         comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {search} --until-failure")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
-    # The tests stand outside of the functions, whose code pytest prints when they fail.
+    # The tests are defined outside the functions, because pytest prints the source of a failing function.
     is_inside = _has_paths(test)
     constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
     glossary = "".join(f"{line}\n" for line in _glossary(constants))
@@ -126,9 +126,9 @@ def _has_paths(test: Test) -> bool:
 
 
 def _way_back(folder: Path) -> str:
-    """Code for the present working directory, in a file that lies in `folder`."""
-    way = os.path.relpath(Path.cwd(), folder.resolve())
-    return "Path(__file__).resolve().parent" + ("" if way == "." else f" / {joined(_quoted(way))}")
+    """Return an expression that evaluates to the current working directory in a file in `folder`."""
+    relative = os.path.relpath(Path.cwd(), folder.resolve())
+    return "Path(__file__).resolve().parent" + ("" if relative == "." else f" / {joined(_quoted(relative))}")
 
 
 def _by_name(test: Test) -> bool:
@@ -137,21 +137,23 @@ def _by_name(test: Test) -> bool:
 
 
 def _docstring(result: RunResult) -> str:
-    """What is wrong, what shows it, and the key events."""
+    """Return the file's docstring: the failure, its counterexample and the key events."""
     record = result.record
     sentence = record.sentence if record.grade == "crashed" else f"{record.sentence[:1].upper()}{record.sentence[1:]}"
     first, rest = _summary(f"{sentence}.")
-    shown = [line for verdict in result.verdicts for line in explain(verdict, result.history, record.started_at)]
-    told = (
+    counterexample = [
+        line for verdict in result.verdicts for line in explain(verdict, result.history, record.started_at)
+    ]
+    key_events = (
         story_text(record.story, record.started_at, LINE) if record.story is not None and record.story.sentences else ()
     )
-    parts = ([first], [rest] if rest else [], shown, ["Key events:", *told] if told else [])
+    parts = ([first], [rest] if rest else [], counterexample, ["Key events:", *key_events] if key_events else [])
     text = "\n\n".join("\n".join(line for long in part for line in _wrapped(printable(long))) for part in parts if part)
     return text.replace("\\", "\\\\").replace('"""', r"\"\"\"") + ("\n" if "\n" in text else "")
 
 
 def _summary(sentence: str) -> tuple[str, str]:
-    """The sentence if it fits in a line, else what it begins with, and the rest."""
+    """Split a sentence into a one-line summary and the rest."""
     if len(sentence) <= LINE - 6:
         return sentence, ""
     for separator in ("; ", ": "):
@@ -176,54 +178,54 @@ def _parts(test: Test) -> Iterator[Part]:
 
 
 def _arguments(test: Test) -> Iterator[Code]:
-    """The arguments of `Test`, without what is usual."""
+    """Yield the arguments of `Test`, omitting defaults."""
     yield _named("system", test.system) if _by_name(test) else "system=system"
     yield _named("workload", test.workload)
     yield _named("seed", test.seed)
-    given = unusual(test)
+    nondefault = unusual(test)
     if not test.requests and not test.schedule:
-        given["planner"] = test.planner  # so that the seed draws the same faults in later releases
-    for name, value in given.items():
-        follows = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
-        if name not in LEFT_OUT and not follows:
+        nondefault["planner"] = test.planner  # so that the seed draws the same faults in later releases
+    for name, value in nondefault.items():
+        is_implied = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
+        if name not in LEFT_OUT and not is_implied:
             yield _named(name, value)
-    is_numbered = all(each.unit == place and _is_long(each) for place, each in enumerate(test.schedule))
+    is_numbered = all(each.unit == index and _is_long(each) for index, each in enumerate(test.schedule))
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
         if parts:
             yield Bracketed(f"{name}=[", tuple(_call(each, without="unit" * is_numbered) for each in parts), "]")
 
 
 def _is_long(fault: Fault) -> bool:
-    """Whether all its times are long enough for a fault without a number, which counts as written by hand."""
+    """Whether all its times are long enough to omit its id. A fault without an id is validated as handwritten."""
     parts = (fault, fault.at, fault.until)
     times = (getattr(part, name, None) for part in parts for name in TIMES)
     return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
 
 
 def _call(part: Part, before: str = "", without: str = "") -> Code:
-    """The call that makes this part of a test, without what is usual."""
-    usual: dict[str, object]
+    """Return the constructor call for a part of a test, omitting default arguments."""
+    default_values: dict[str, object]
     if isinstance(part, Request):
         values = {each.name: getattr(part, each.name) for each in fields(part)}
-        usual = {each.name: each.default for each in fields(part)}
-        places = 3 if part.input is not None else 2 if part.key is not None else 1
+        default_values = {each.name: each.default for each in fields(part)}
+        positional = 3 if part.input is not None else 2 if part.key is not None else 1
     else:
         values = {name: getattr(part, name) for name in part.__struct_fields__}
         defaults = part.__struct_defaults__
-        usual = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
-        places = 0
+        default_values = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
+        positional = 0
     if isinstance(part, Fault) and not _is_long(part):
-        return Bracketed(f"{before}Fault(", tuple(_in_nanoseconds(values, usual)), ")")
+        return Bracketed(f"{before}Fault(", tuple(_in_nanoseconds(values, default_values)), ")")
     written = [
-        _value(name, value) if place < places else _named(name, value)
-        for place, (name, value) in enumerate(values.items())
-        if name != without and (place < places or name not in usual or value != usual[name])
+        _value(name, value) if index < positional else _named(name, value)
+        for index, (name, value) in enumerate(values.items())
+        if name != without and (index < positional or name not in default_values or value != default_values[name])
     ]
     return Bracketed(f"{before}{type(part).__name__}(", tuple(written), ")")
 
 
 def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -> Iterator[Code]:
-    """The arguments of a fault with a very short time. Beside times with units, it would count as a mistake."""
+    """Yield a fault's arguments in raw nanoseconds. Mixed with units, a very short time would look like a mistake."""
     for name, value in values.items():
         if name not in usual or value != usual[name]:
             yield _quoted(value, f"{name}=")
@@ -250,7 +252,7 @@ def _time(nanoseconds: int) -> str:
 
 
 def _quoted(value: object, before: str = "") -> Code:
-    """Python's own notation, with the quotation marks that formatters use."""
+    """Return the value's repr, preferring double quotes as formatters do."""
     if isinstance(value, tuple):
         if len(value) == 1:
             return f"{before}({joined(_quoted(value[0]))},)"

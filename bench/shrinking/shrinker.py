@@ -19,7 +19,7 @@ from .passes import numbered_faults
 from .workers import Workers
 
 RUNS: Final = 65
-"""All trials together may have as many events as so many repeats of the failed run."""
+"""The initial event budget for all attempts, in reruns of the failed run."""
 HURRY: Final = 0.8
 """After this share of the time, the search only removes faults that are not needed."""
 SEEDS_OF_NODES, SEEDS_OF_SERVICES = 16, 2
@@ -28,10 +28,14 @@ SEEDS_OF_NODES, SEEDS_OF_SERVICES = 16, 2
 
 @dataclass(frozen=True)
 class ShrinkResult:
-    """The run of the smallest test found, None if there is none, and how many runs that took.
+    """The outcome of shrinking.
 
-    `interrupted`: the user did not wait for the end (Ctrl-C). `minimal`: the test was tried without each of its faults,
-    and then did not fail in the same way. `finished`: neither the user nor a limit of time has ended the search.
+    Attributes:
+        result: The smallest failing run, or None if no attempt reproduced the failure.
+        runs: The number of attempts.
+        interrupted: Whether the user pressed Ctrl-C.
+        minimal: Whether removing any one fault was shown to lose the failure.
+        finished: Whether all passes ran, without an interrupt or a timeout.
     """
 
     result: RunResult | None
@@ -51,11 +55,11 @@ def shrink(
     processes: int = 1,
     after_trial: Callable[[], None] = lambda: None,
 ) -> ShrinkResult:
-    """Look for the smallest test that fails in the same way as the run.
+    """Search for the smallest test that has the same failure as the run.
 
-    The same run gives the same test, unless the time limit or Ctrl-C ends the search. It begins at the `checkpoint`,
-    and keeps that up to date. `tell` is given each result that is smaller than those before. Trials that cost seconds
-    run in so many `processes`. The `investigation` has the time limit, and collects other failures.
+    The result is deterministic, unless the time limit or Ctrl-C ends the search. The search resumes from `checkpoint`
+    and updates it. `tell` is called with each smaller result. Costly attempts run in `processes` parallel processes.
+    `investigation` has the time limit, and collects other failures.
     """
     system, workload = resolve(result.test)
     if result.test.trace or workload.script:
@@ -65,50 +69,50 @@ def shrink(
     if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
         return ShrinkResult(None, 0, finished=True)  # The session is wrong, and its traceback says where.
 
-    def show(trial: RunResult) -> None:
-        if trial is trials.result:
-            tell(trial)
+    def show(attempt: RunResult) -> None:
+        if attempt is attempts.result:
+            tell(attempt)
         after_trial()
 
     investigation = investigation or Investigation()
     investigation.subject = result
     with closing(Workers(processes if is_costly else 1)) as workers:
-        trials = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
+        attempts = ShrinkAttempts(investigation, workers, checkpoint or Checkpoint(), show)
         try:
             is_complete = _follow_schedule(
-                trials, 0 if is_costly else SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
+                attempts, 0 if is_costly else SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
             )
-            finish(trials)
+            finish(attempts)
         except (KeyboardInterrupt, OutOfTime) as ending:
-            return ShrinkResult(trials.result, len(trials.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
-    is_minimal = trials.result is not None and bool(trials.result.test.requests) and trials.events_left > 0
-    return ShrinkResult(trials.result, len(trials.checkpoint.tried), minimal=is_minimal, finished=is_complete)
+            return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), isinstance(ending, KeyboardInterrupt))
+    is_minimal = attempts.result is not None and bool(attempts.result.test.requests) and attempts.events_left > 0
+    return ShrinkResult(attempts.result, len(attempts.checkpoint.tried), minimal=is_minimal, finished=is_complete)
 
 
 def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
-    """The run with its faults numbered by their positions, if it then fails in the same way; else the run itself.
+    """Renumber the run's faults by position if that preserves the failure. Otherwise return the run unchanged.
 
-    The number of a fault is part of its random draws, so other seeds are tried too, where trials are cheap.
+    A fault's id seeds its random choices, so other seeds are also tried if attempts are cheap.
     """
     investigation.subject = result
-    trials = ShrinkAttempts(investigation, Workers(), Checkpoint())
-    trials.allow(POLISH)
+    attempts = ShrinkAttempts(investigation, Workers(), Checkpoint())
+    attempts.allow(POLISH)
     try:
-        trials.first(numbered_faults(result.test), 0 if runtime_kind_for(result.test).costly else SEEDS_OF_NODES)
+        attempts.first(numbered_faults(result.test), 0 if runtime_kind_for(result.test).costly else SEEDS_OF_NODES)
     except KeyboardInterrupt:  # Ctrl-C must not lose the run.
         return replace(result, interrupted=True)
-    return trials.smallest
+    return attempts.smallest
 
 
-def _follow_schedule(trials: ShrinkAttempts, seeds: int) -> bool:
-    """Take the passes that are left. Returns whether there was time for all."""
-    trials.allow(RUNS)
-    trials.resume()
-    passes, checkpoint = schedule(seeds), trials.checkpoint
-    trials.share = HURRY
+def _follow_schedule(attempts: ShrinkAttempts, seeds: int) -> bool:
+    """Run the remaining passes, and return whether there was time for all."""
+    attempts.allow(RUNS)
+    attempts.resume()
+    passes, checkpoint = schedule(seeds), attempts.checkpoint
+    attempts.share = HURRY
     with suppress(OutOfTime):
-        for take in passes[checkpoint.passes :]:
-            take(trials)
+        for run_pass in passes[checkpoint.passes :]:
+            run_pass(attempts)
             checkpoint.passes += 1
-    trials.share = 1
+    attempts.share = 1
     return checkpoint.passes >= len(passes)

@@ -68,11 +68,11 @@ def _random_faults(test: Test) -> list[Fault]:
     return [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
 
 
-def _limited_to(operations: Sequence[Operation], clues: FailureHints, test: Test) -> Test | None:
+def _limited_to(operations: Sequence[Operation], hints: FailureHints, test: Test) -> Test | None:
     """None if the faults hit no message of these operations, or too many."""
     random_faults = _random_faults(test)
-    messages = [each for each in clues.run.timing.affected_messages if _may_belong_to(each, operations, clues)]
-    specific = [each for fault in random_faults for each in _specific_faults(fault, messages, clues)]
+    messages = [each for each in hints.run.timing.affected_messages if _may_belong_to(each, operations, hints)]
+    specific = [each for fault in random_faults for each in _specific_faults(fault, messages, hints)]
     if not 0 < len(specific) <= MOST_FAULTS:
         return None
     units = count(1 + max(each.unit for each in test.schedule))
@@ -81,21 +81,21 @@ def _limited_to(operations: Sequence[Operation], clues: FailureHints, test: Test
     return replace(test, schedule=whole((*others, *numbered)))
 
 
-def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], clues: FailureHints) -> bool:
+def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], hints: FailureHints) -> bool:
     """Whether it was sent during one of the operations, between servers or on a link of that operation's client."""
-    clients = {message.src, message.dst} & {f"c{thread}" for thread in range(clues.run.test.clients)}
+    clients = {message.src, message.dst} & {f"c{thread}" for thread in range(hints.run.test.clients)}
     running = (each for each in operations if each.invoked <= message.sent <= (each.completed or message.sent))
     return any(clients <= {each.node} for each in running)
 
 
-def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], clues: FailureHints) -> Iterator[Fault]:
+def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], hints: FailureHints) -> Iterator[Fault]:
     """One fault for each broadcast or single message that the random fault has hit."""
     receivers: defaultdict[tuple[int, str, str], set[str]] = defaultdict(set)
     for each in messages:
         if each.unit == fault.unit:
             receivers[each.sent, each.src, each.type].add(each.dst)
     for (sent, src, message_class), names in sorted(receivers.items()):
-        start = max(0, sent - clues.run.record.started_at - MARGIN_NS)
+        start = max(0, sent - hints.run.record.started_at - MARGIN_NS)
         links = f"{src} > {','.join(sorted(names))}"
         yield replace(
             fault, on=links, shape="", type=message_class, rate=1.0, at=start, lasts=2 * MARGIN_NS, until=None

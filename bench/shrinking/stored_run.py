@@ -30,7 +30,7 @@ from .client_impact import carry_on
 from .shrinker import HURRY, ShrinkResult, shrink
 
 EVENTS_PER_SECOND: Final = 10_000
-"""A run with more events for each second of the time limit is not shrunk: its story alone would take too long."""
+"""A run with more events per second of the time limit is not shrunk, because even tracing it would take too long."""
 KEEPS: Final = "Ctrl-C keeps the progress so far"
 
 
@@ -46,7 +46,7 @@ class Shrinking:
         self._carried_on = ""
 
     def search(self, processes: int, tell: Callable[[RunResult], None] = lambda _: None) -> ShrinkResult:
-        """Carry a broken invariant on to a wrong answer, and make that run small. `tell` gets each smaller run."""
+        """Try to make an invariant violation client-visible, then shrink. `tell` is called with each smaller run."""
 
         def take(smaller: RunResult) -> None:
             self.smallest = smaller
@@ -67,7 +67,7 @@ class Shrinking:
             self.checkpoint.save(self._directory)
 
     def recording(self, where: Path, *, minimal: bool) -> Recording:
-        """For the repeat that keeps the smallest run."""
+        """Return the settings for the rerun that saves the smallest run."""
         plan, place = self._recorded.plan, self._recorded.record.place
         return Recording(
             self.smallest.plan,
@@ -81,12 +81,12 @@ class Shrinking:
         )
 
     def store(self, where: Path) -> RunResult:
-        """Keep the smallest run at once. Without a repeat it has no logs and no messages."""
+        """Save the smallest run without rerunning it, and therefore without logs or messages."""
         small = self.smallest
         story = story_of_history(CheckedRun(small.record, small.history, small.verdicts))
         record = msgspec.structs.replace(small.record, story=story, carried_on=self._carried_on)
         stored = store(replace(small, record=record), where)
-        if stored.directory is not None:  # Shrinking can go on from either run.
+        if stored.directory is not None:  # Shrinking can resume from either run.
             msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
         return stored
 
@@ -106,13 +106,13 @@ class Shrinking:
 def shrink_and_save(
     result: RunResult, directory: Path, investigation: Investigation, processes: int = 1
 ) -> tuple[RunResult | None, bool]:
-    """The smallest run found within the allowance, and whether the search came to its end.
+    """Return the smallest run found within the time limit, and whether shrinking finished.
 
-    The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
-    RunDirectoryError if that is not possible.
+    The run is saved in `smallest/`, and the report in `directory` is rewritten to show it. Raises RunDirectoryError if
+    the report cannot be written.
     """
-    shrinking, allowance = Shrinking(result, directory, investigation), investigation.allowance
-    is_too_long = result.events > allowance.seconds * EVENTS_PER_SECOND
+    shrinking, time_budget = Shrinking(result, directory, investigation), investigation.allowance
+    is_too_long = result.events > time_budget.seconds * EVENTS_PER_SECOND
     shrunk = ShrinkResult(None, 0) if is_too_long else shrinking.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
@@ -122,7 +122,7 @@ def shrink_and_save(
             return None, False
         _show_in_report(small, result, directory)
     checkpoint = shrinking.checkpoint
-    checkpoint.seconds = max(checkpoint.seconds, allowance.seconds)
+    checkpoint.seconds = max(checkpoint.seconds, time_budget.seconds)
     checkpoint.finished = shrunk.finished
     checkpoint.save(directory)
     return small, shrunk.finished
@@ -133,7 +133,7 @@ def size_of(result: RunResult) -> Size:
 
 
 def _kept(shrinking: Shrinking, shrunk: ShrinkResult, where: Path, investigation: Investigation) -> RunResult | None:
-    """The smallest run in its directory; None if its repeat has differed, or it cannot be written."""
+    """Save and return the smallest run. Return None if its rerun differed or it cannot be written."""
     shutil.rmtree(where, ignore_errors=True)  # An earlier search has left its result there.
     if not shrunk.interrupted:
         small, recording = shrinking.smallest, shrinking.recording(where, minimal=shrunk.minimal)

@@ -1,7 +1,7 @@
-"""Runs the trials of a search: in this process, or side by side in copies of it.
+"""Runs shrink attempts, either in this process or in parallel in forked processes.
 
-The search needs one result at a time. Most trials do not fail, so the other cores run the trials that would then come
-next. The search gets the same results in the same order on any number of cores, and so ends with the same test.
+The shrinker needs one result at a time. Most attempts do not fail, so other cores speculatively run the ones that would
+follow. The shrinker gets the same results in the same order on any number of cores, and ends with the same test.
 """
 
 import os
@@ -22,13 +22,13 @@ from ..runtimes.processes.workspace import die_with
 from ..time_budget import LOOK_EVERY
 
 CONFIGURATIONS: Final = 100_000
-"""What judging one trial may take. There is no limit in seconds: it would not give the same result each time."""
+"""The checker's state limit for one attempt. A time limit would make shrinking nondeterministic."""
 AHEAD: Final = 2
-"""How many trials for each process may begin before they are needed. So a long trial leaves no core idle."""
+"""The lookahead in attempts per process, so that one long attempt leaves no core idle."""
 
 
 class Workers:
-    """Runs at most `processes` trials at once. More than one needs `os.fork`."""
+    """Runs attempts in `processes` parallel processes. More than one requires `os.fork`."""
 
     def __init__(self, processes: int = 1) -> None:
         self._processes = processes
@@ -36,16 +36,16 @@ class Workers:
         self._done: dict[Test, RunResult | None] = {}
 
     def result(self, test: Test, later: Iterable[Test], watch: Watcher = lambda _: None) -> RunResult | None:
-        """The run of the test; None if it cannot run. `later` are the tests that follow if this one does not fail.
+        """Run the test, or return None if it cannot run. `later` has the tests that follow if this one does not fail.
 
-        `watch` is called now and then, and may raise to end the trials.
+        `watch` is called periodically, and may raise to abort.
         """
         if self._processes == 1:
             return _trial(test, watch)
-        wanted = list(islice(chain([test], later), AHEAD * self._processes))
-        self._keep_only(wanted)
+        upcoming = list(islice(chain([test], later), AHEAD * self._processes))
+        self._keep_only(upcoming)
         while test not in self._done:
-            for each in wanted:
+            for each in upcoming:
                 has_room = len(self._running) < self._processes or each is test
                 if has_room and each not in self._running and each not in self._done:
                     with blocked():
@@ -56,30 +56,30 @@ class Workers:
         return self._done.pop(test)
 
     def close(self) -> None:
-        """End all trials."""
+        """Stop all running attempts."""
         with INTERRUPTS.held():
             self._keep_only([])
 
-    def _keep_only(self, wanted: list[Test]) -> None:
-        self._done = {test: result for test, result in self._done.items() if test in wanted}
-        for test in [test for test in self._running if test not in wanted]:
+    def _keep_only(self, upcoming: list[Test]) -> None:
+        self._done = {test: result for test, result in self._done.items() if test in upcoming}
+        for test in [test for test in self._running if test not in upcoming]:
             self._running.pop(test).end()
 
     def _collect(self) -> None:
-        """Wait until a trial is over, or for a moment."""
+        """Wait briefly for an attempt to finish, and store its result."""
         ready = wait([fork.answer for fork in self._running.values()], LOOK_EVERY)
         if not ready:
             return
         test = next(test for test, fork in self._running.items() if fork.answer in ready)
         try:
             self._done[test] = self._running[test].answer.recv()
-        except (EOFError, OSError):  # The copy was killed, or has raised an error that the user must see.
+        except (EOFError, OSError):  # The child was killed, or raised an error that the user must see.
             self._done[test] = _trial(test)
         self._running.pop(test).end()
 
 
 class _Fork:
-    """A copy of this process that runs one trial, and sends the result to `answer`."""
+    """A child process that runs one attempt, and sends the result through a pipe."""
 
     def __init__(self, test: Test) -> None:
         self.answer, sender = Pipe(duplex=False)
@@ -90,7 +90,7 @@ class _Fork:
         sender.close()
 
     def end(self) -> None:
-        """Interrupt it, so that it removes its files and waits for its servers. Only then their CPU time counts."""
+        """Interrupt the child, so that it removes its files and reaps its servers. Only then is CPU time counted."""
         os.kill(self._pid, signal.SIGINT)
         with self.answer:
             while os.read(self.answer.fileno(), 1 << 16):  # It may be sending a result that nobody needs.
