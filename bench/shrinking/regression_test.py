@@ -258,5 +258,5 @@ def _quoted(value: object, before: str = "") -> Code:
             return f"{before}({joined(_quoted(value[0]))},)"
         return Bracketed(f"{before}(", tuple(map(_quoted, value)), ")")
     if isinstance(value, str) and not {'"', "\\"} & {*value}:
-        return before + (f'"{repr(value)[1:-1]}"' if "'" not in value else f'"{value}"')
+        return f'{before}"{repr(value)[1:-1]}"'
     return f"{before}{value!r}"

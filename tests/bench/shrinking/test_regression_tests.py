@@ -1,5 +1,6 @@
 """A kept test fails after harmless changes of its server, and passes after the fix."""
 
+import ast
 import subprocess
 import sys
 
@@ -7,6 +8,7 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, Test
+from splitbrain.bench.shrinking.regression_test import _quoted
 from splitbrain.bench.testing.variants import variants
 
 SAVE, SYNC = 'fopen("data", "w");', 'fclose(file)) err(1, "write");'
@@ -70,3 +72,8 @@ def test_each_server_takes_the_leaders_place_together_with_its_client():
         (fault,), (write, read) = each.schedule, each.requests
         assert f"n{write.thread % 3 + 1}" == fault.on != f"n{read.thread % 3 + 1}"
         assert fault.at < write.at < fault.at + fault.lasts < read.at
+
+
+@pytest.mark.parametrize("text", ["plain", "it's", "a\nb", "it's\nsplit", "it's\0", 'a "b"', "a\\b"])
+def test_an_emitted_string_literal_has_the_original_value(text):
+    assert ast.literal_eval(_quoted(text)) == text
