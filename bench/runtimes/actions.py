@@ -1,6 +1,7 @@
-"""The actions that the runner requests from a world, and the events that the world reports back.
+"""The actions that the runner requests from a runtime, and the events that the runtime reports back.
 
 The runner is a state machine without I/O. `next(now)` returns actions, and `handle(event, now)` receives their results.
+A *unit* is one injected fault.
 """
 
 from typing import TypeAlias
@@ -18,9 +19,9 @@ from splitbrain.systems.stores.exchange import Exchange
 
 
 class Invoke(Struct, frozen=True):
-    """Hand the operation to the client of this thread.
+    """Pass the operation to this thread's client.
 
-    Its invocation is already in the journal, whose order is the real-time order: nothing that it causes may come first.
+    The invocation is already in the journal. Journal order is real-time order, so it must precede all its effects.
     """
 
     thread: int
@@ -28,51 +29,51 @@ class Invoke(Struct, frozen=True):
 
 
 class Discard(Struct, frozen=True):
-    """Throw the thread's client away; a fresh one, of the next epoch, takes its place. Late answers are dropped."""
+    """Replace the thread's client with a new one of the next epoch. Late responses are dropped."""
 
     thread: int
 
 
 class Arm(Struct, frozen=True):
-    """Watch for the fault's trigger, and inject it there and then. Answered by `Injected` if it fires."""
+    """Inject the fault as soon as its trigger fires. The runtime then reports `Injected`."""
 
     fault: Fault
 
 
 class Inject(Struct, frozen=True):
-    """Resolve the fault's targets and begin it now. Answered by `Injected`."""
+    """Resolve the fault's targets and begin it now. The runtime reports `Injected`."""
 
     fault: Fault
 
 
 class Follow(Struct, frozen=True):
-    """Count the moments of the servers' disks until the heal. The aimer may choose a fault at each point."""
+    """Count the servers' disk events until the heal. `aimer` may choose a fault at each crash point."""
 
     aimer: CrashPointSelector | None
     staller: ThreadSuspender | None = None
 
 
 class Listen(Struct, frozen=True):
-    """Tell the count of the packets between servers. Each that completes it is answered by `PacketArrived`."""
+    """Pass packets between servers to `count`. The runtime reports `PacketArrived` when one completes it."""
 
     count: PacketCount
 
 
 class Undo(Struct, frozen=True):
-    """End a unit: reconnect, restart or resume what it hit. Answered by `Undone`."""
+    """End a fault: reconnect, restart or resume its targets. The runtime reports `Undone`."""
 
     unit: int
 
 
 class Heal(Struct, frozen=True):
-    """End every unit, disarm every trigger, and bring back every server that has not crashed. Answered by `Healed`."""
+    """End all faults, disarm all triggers, and restore all but crashed servers. The runtime reports `Healed`."""
 
 
 Action: TypeAlias = Invoke | Discard | Arm | Inject | Follow | Listen | Undo | Heal
 
 
 class Completed(Struct, frozen=True):
-    """A client answered. Ignored by the runner if the operation is no longer open."""
+    """A client completed an operation. The runner ignores this if the operation is no longer pending."""
 
     operation: int
     outcome: Outcome
@@ -96,17 +97,17 @@ class Undone(Struct, frozen=True):
 
 
 class FailedOver(Struct, frozen=True):
-    """Another server leads in place of the one that this outage has hit."""
+    """Another server has taken over from the leader that this fault hit."""
 
     unit: int
 
 
 class FaultsOver(Struct, frozen=True):
-    """The world will inject no more faults, so the fault phase ends before its time."""
+    """The runtime will inject no more faults, so the fault phase ends early."""
 
 
 class PacketArrived(Struct, frozen=True):
-    """The packet has arrived for which the course waits."""
+    """The packet that a `Listen` action waits for has arrived."""
 
 
 class Healed(Struct, frozen=True):
@@ -114,16 +115,16 @@ class Healed(Struct, frozen=True):
 
 
 class HostLost(Struct, frozen=True):
-    """The machine of a server cannot be reached any more: the server is down for good, and by no fault of the plan."""
+    """A server's host has become unreachable. The server is permanently down, outside the fault schedule."""
 
     server: str
     reason: str
 
 
 class Crashed(Struct, frozen=True):
-    """A server has ended by itself, or code of the system has raised. See `reports.model.record.Crash`.
+    """A server exited unexpectedly, or the system's code raised an exception. See `Crash` in the run record.
 
-    If there are `details`, the runner puts the time of the crash between the `sentence` and them.
+    If there are `details`, the runner puts the time of the crash between `sentence` and them.
     """
 
     node: str
@@ -159,7 +160,7 @@ RuntimeEvent: TypeAlias = (
 
 
 class RuntimeEventQueue(list[RuntimeEvent]):
-    """The reports that the runner has not taken yet. The injector of faults adds to them as a `Listener`."""
+    """Events that the runner has not received yet. The fault injector uses this as its `Listener`."""
 
     def began(self, unit: Unit) -> None:
         self.append(Injected(unit))
@@ -171,7 +172,7 @@ class RuntimeEventQueue(list[RuntimeEvent]):
         self.append(Undone(unit))
 
     def take(self) -> list[RuntimeEvent]:
-        """Remove all reports, and return them."""
+        """Remove and return all events."""
         taken = self[:]
         self.clear()
         return taken

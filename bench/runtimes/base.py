@@ -1,4 +1,4 @@
-"""The base of all worlds: passes the runner's actions (bench/runtimes/actions.py) to clients and to the injector."""
+"""The base class of all runtimes, which dispatches the runner's actions (actions.py) to clients and the injector."""
 
 from collections.abc import Sequence
 from typing import Generic, Protocol, TypeVar
@@ -18,18 +18,18 @@ AnyInjector = TypeVar("AnyInjector", bound=Injector)
 
 
 class Client(Protocol):
-    """Takes one operation at a time. The answer is reported as a `Completed`."""
+    """Executes one operation at a time, and reports its result as a `Completed` event."""
 
     def invoke(self, op: Invocation) -> None: ...
     def discard(self) -> None:
-        """Give up the open operation, and begin afresh."""
+        """Abandon the pending operation and reset the client."""
 
 
 class BaseRuntime(Generic[AnyInjector]):
-    """Carries out the runner's actions. Each world derives from it, and adds how its nodes are started and watched.
+    """Executes the runner's actions. Subclasses start and monitor the nodes.
 
-    A derived class sets `_injector`, and `_clients`, one for each of the runner's threads. If its servers are
-    programs, it also sets `_assertions`.
+    A subclass sets `_injector`, and `_clients` with one client per runner thread. If its servers are programs, it also
+    sets `_assertions`.
     """
 
     _injector: AnyInjector
@@ -42,11 +42,11 @@ class BaseRuntime(Generic[AnyInjector]):
 
     @property
     def effects(self) -> tuple[Effect, ...]:
-        """The effect of each unit that was injected, by unit."""
+        """The effect of each injected fault, ordered by fault ID."""
         return tuple(effect for _, effect in sorted(self._injector.effects.items()))
 
     def perform(self, action: Action) -> None:
-        """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        """Execute an action now. The next `advance` returns any resulting events."""
         match action:
             case Invoke():
                 self._clients[action.thread].invoke(action.op)
@@ -67,12 +67,12 @@ class BaseRuntime(Generic[AnyInjector]):
                 self._heal()
 
     def _explain(self, error: BaseException | None) -> None:
-        """Add a broken assertion to the error with which the world ends, if any. Its servers must have ended."""
+        """Attach the first failed assertion to the error that ends the run, if any. The servers must have exited."""
         if error is not None and self._assertions is not None:
             self._assertions.note_on(error)
 
     def _follow_points(self, aimer: CrashPointSelector | None, staller: ThreadSuspender | None) -> None:
-        """Only worlds with traced servers are asked for this."""
+        """Handle `Follow`, which only runtimes with traced servers receive."""
         assert isinstance(self._injector, FaultInjector)
         self._injector.follow(aimer, staller)
 
@@ -80,5 +80,5 @@ class BaseRuntime(Generic[AnyInjector]):
         raise NotImplementedError("only simulated worlds are asked for this")
 
     def _heal(self) -> None:
-        """End all faults. The world reports `Healed` once the servers that come back are ready."""
+        """End all faults. The runtime reports `Healed` once the restarted servers are ready."""
         self._injector.heal()

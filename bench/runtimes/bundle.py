@@ -1,7 +1,7 @@
 """The system under test as one ZIP file, named by its SHA-256, for Dask workers, SSH hosts and CI artifacts.
 
-Files keep their places relative to each other and to the working directory, so an adapter finds its programs wherever
-the bundle is unpacked.
+Relative paths between the files and the working directory are preserved, so an adapter finds its programs wherever the
+bundle is unpacked.
 """
 
 import hashlib
@@ -36,7 +36,7 @@ SIZE_LIMIT: Final = 512 * MIB
 
 
 class Manifest(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes a bundle. Paths start at its top, unless stated otherwise."""
+    """Describes a bundle. Paths are relative to its root, unless stated otherwise."""
 
     format: int = FORMAT
     files: dict[str, str]
@@ -110,7 +110,7 @@ def bundle_of(tests: Sequence[Test], further: Iterable[UserFile] = ()) -> Bundle
 
 
 def read_manifest(source: Path | io.BytesIO) -> Manifest:
-    """Raises UsageError if the source is not a bundle that this version can read."""
+    """Read a bundle's manifest. Raise UsageError if the source is not a bundle that this version can read."""
     try:
         with zipfile.ZipFile(source) as archive:
             manifest = msgspec.json.decode(archive.read(MANIFEST), type=Manifest)
@@ -131,7 +131,7 @@ def relocated(document: bytes, relocations: Mapping[str, str]) -> bytes:
 
 
 def file_hash(path: str | Path) -> str | None:
-    """The SHA-256 of a file; None if it cannot be read."""
+    """Return the SHA-256 of a file, or None if it cannot be read."""
     try:
         with open(path, "rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()
@@ -160,7 +160,7 @@ def _require_within_limit(paths: Sequence[Path]) -> None:
 
 
 def _import_path(files: Sequence[UserFile]) -> list[str]:
-    """The folder of a package may be missing from `sys.path`, because an editable installation can use a hook."""
+    """Return the folders to import from. An editable install can use a hook, so some may not be in `sys.path`."""
     modules = [file for file in files if file.name.endswith(".py")]
     folders = {os.path.abspath(file.folder) for file in modules}
     of_packages = sorted(os.path.abspath(file.folder) for file in modules if "/" in file.name)
@@ -169,7 +169,7 @@ def _import_path(files: Sequence[UserFile]) -> list[str]:
 
 
 def _relocations(tests: Sequence[Test], paths: Sequence[Path]) -> dict[str, str]:
-    """For example, `python3 /home/me/kv/node.py` becomes `python3 ./node.py`."""
+    """Map option values to relative ones: `python3 /home/me/kv/node.py` becomes `python3 ./node.py`."""
     tests = [test for test in tests if not is_simulated_compose_file(test.system, test.world)]
     values = {value for test in tests for value in (test.system, test.workload, test.upgrade)}
     values |= {command for test in tests for _, command in test.binaries}

@@ -1,4 +1,4 @@
-"""The abilities of a world, and the refusal of tests that ask for more."""
+"""Describes the features of a runtime, and rejects tests that need unsupported ones."""
 
 import sys
 from collections.abc import Callable, Collection, Mapping
@@ -20,29 +20,29 @@ ON_APPLE_SILICON: Final = (
 )
 
 NetworkAdvice = Callable[[Collection[str], bool], str]
-"""Says how to get one of these networks, given whether the servers are external (network_advice.py)."""
+"""Returns advice on selecting one of the networks. The flag is true for external servers (network_advice.py)."""
 
 
 class Capabilities(Struct, frozen=True, kw_only=True):
-    """The abilities of a world for one test."""
+    """The features that a runtime supports for one test."""
 
     name: str
-    """How a refusal names the world, as in "the simulated world"."""
+    """The runtime's name in error messages, such as "simulated mode"."""
     networks: Collection[str] = ("loopback",)
-    """The values of `--network` that it takes."""
+    """The accepted values of `--network`."""
     carried: Collection[Family] = ()
-    """The families that the test's network carries out, packet by packet."""
+    """The fault types that the test's network implements at packet level."""
     needs_linux: bool = False
     local: bool = False
     """Whether the servers are processes of this machine."""
     database: bool = False
-    """Whether the servers are the programs of a database."""
+    """Whether the servers are external programs with an adapter."""
     directories: bool = False
     """Whether each server has a real directory."""
     traced: bool = False
     """Whether the servers and their network run under the tracer."""
     lacks: Mapping[str, str] = {}
-    """Further families and patterns that it cannot inject, each with the reason and what to do."""
+    """Other unsupported fault types and patterns, each with a reason and advice."""
 
     @property
     def can_reset(self) -> bool:
@@ -51,7 +51,7 @@ class Capabilities(Struct, frozen=True, kw_only=True):
 
 
 def of_processes(test: Test) -> Capabilities:
-    """The abilities of a world whose servers are processes, on this machine or on hosts."""
+    """Return the capabilities of a runtime whose servers are local or remote processes."""
     if test.world == "remote":
         return Capabilities(name="remote mode", networks=("loopback", "nftables"), needs_linux=True)
     carried = CARRIED.get(test.network, ())
@@ -66,7 +66,7 @@ def networks_with(families: Collection[str]) -> list[str]:
 
 
 def require_world(able: Capabilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
-    """Raises UsageError unless the world can run here, in the test's network, and keep what is asked for."""
+    """Raise UsageError unless the runtime supports this platform, the test's network and the requested options."""
     if keep_data and not able.directories:
         raise UsageError(
             f"--keep-data applies only to external programs: the servers of {test.system} have no data directories"
@@ -90,14 +90,14 @@ def require_world(able: Capabilities, test: Test, advise: NetworkAdvice, *, capt
 
 
 def require_platform(able: Capabilities, test: Test) -> None:
-    """Raises UsageError if the world needs Linux, and this is another system."""
+    """Raise UsageError if the runtime needs Linux and this is another platform."""
     if able.needs_linux and not sys.platform.startswith("linux"):
         advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and able.database else ELSEWHERE
         raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 
 def require_families(able: Capabilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
-    """Raises UsageError unless the world has the packets, processes and programs that these families act on."""
+    """Raise UsageError unless the runtime has the packets, processes or programs that these fault types act on."""
     packets = [family for family in PACKETS if family in families and family not in able.carried]
     if packets:
         advice = advise(networks_with(packets), able.database)
@@ -120,7 +120,7 @@ def require_families(able: Capabilities, test: Test, families: Collection[str], 
 
 
 def require_rejections(able: Capabilities, faults: Collection[Fault]) -> None:
-    """Raises UsageError for a rejecting partition, unless the world can reset connections."""
+    """Raise UsageError for a rejecting partition, unless the runtime can reset connections."""
     if not able.can_reset and any(fault.reject for fault in faults):
         raise UsageError(
             "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "
@@ -129,7 +129,7 @@ def require_rejections(able: Capabilities, faults: Collection[Fault]) -> None:
 
 
 def require_not_lacking(able: Capabilities, names: Collection[str]) -> None:
-    """Raises UsageError if the world lacks one of these families or patterns. Names all that have the same reason."""
+    """Raise UsageError for an unsupported fault type or pattern, listing all that share the first one's reason."""
     lacking = [name for name in able.lacks if name in names]
     if lacking:
         reason = able.lacks[lacking[0]]

@@ -33,7 +33,7 @@ _CAUSE = re.compile(
     r"|[\w.$:]*(Error|Exception|Interrupt)( \[\w+\])?(: |$)|\s+what\(\): "
     r"|.*\([\w:]*(Error|Exception)\)$|\S+:\d+:in .*\([A-Z][\w:]*\)$"
 )
-"""How the line begins or ends with which Go, Java, C++, Rust, Python, JavaScript and Ruby name what ended a program."""
+"""Matches the fatal error line of a Go, Java, C++, Rust, Python, JavaScript or Ruby program."""
 _CLASS_AND_FRAME = re.compile(r"[\w.$]+( \[\w+\])?(: .*)?\n\s+at ")
 """An exception of any class in Java or JavaScript, with the first line of its trace."""
 _UNRECOVERABLE = re.compile(r"panic: |fatal error: |terminate called |\s+what\(\): |thread 'main' .*panicked ")
@@ -41,13 +41,13 @@ _UNRECOVERABLE = re.compile(r"panic: |fatal error: |terminate called |\s+what\(\
 _ASSERTION = re.compile(r"(?<!\S)\S+\.\w+:\d+:? .*(Assertion .* failed|' is not true)")
 """A failed assertion in C, from its file and line on, as glibc and Redis write it."""
 _FRAME = re.compile(r"\s|at |from |goroutine |#?\d+: |$")
-"""How lines of a trace begin that only say where that was."""
+"""Matches the start of a stack frame line, or an empty line."""
 _GO_FRAME = re.compile(r"\S+\(.*\)|\[signal .*")
 
 _PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)(?:, in (\S+))?')
-"""How a line of a trace names a file and a line in it, in all of these languages."""
+"""Captures the file, line number and optional function of a stack frame."""
 _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>")
-"""What is in a line of a trace that is not in the program's own code."""
+"""Matches stack frames outside the program's own code."""
 
 _SANITIZER = re.compile(r"(?<=SUMMARY: )\w+Sanitizer: .*")
 _LAST_WORDS = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
@@ -66,7 +66,7 @@ _SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
 
 
 class CrashError(ContractError):
-    """A crash whose origin no traceback shows. `server` did not start, and the sentence quotes the `log` lines."""
+    """A crash whose origin is not in a traceback. `server` failed to start, and the message quotes the `log` lines."""
 
     def __init__(
         self, sentence: str, origin: Origin | None = None, server: str = "", log: tuple[str, ...] = ()
@@ -78,7 +78,7 @@ class CrashError(ContractError):
 
 
 class NodeError(ContractError):
-    """Code that ran for the `node` has raised an exception. If the sentence has a time, `parts` stand around it."""
+    """An exception in a node's code. If the message includes a time, `parts` are the text before and after it."""
 
     def __init__(self, sentence: str, node: str = "", parts: tuple[str, str] | None = None) -> None:
         super().__init__(sentence)
@@ -87,21 +87,21 @@ class NodeError(ContractError):
 
 
 def handler_error(node: str, handler: str, time: int, error: Exception) -> NodeError:
-    """The exception of a handler at a time (nanoseconds) in one line. `handler` is "" if it is one of the bench."""
+    """Wrap a handler's exception. `time` is in nanoseconds, and `handler` is "" for Splitbrain's own handlers."""
     reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
     where, details = f"{node}: {handler}" if handler else node, f": {reason}"
     return NodeError(with_time(where, time, details), node, (where, details))
 
 
 def with_time(sentence: str, time: int, details: str) -> str:
-    """The whole sentence on a crash at this time (nanoseconds): `n1 exited unexpectedly at 1.500 s, with code 3`."""
+    """Format a crash message with its time (nanoseconds): `n1 exited unexpectedly at 1.500 s, with code 3`."""
     return f"{sentence} at {time / SECOND:.3f} s{details}"
 
 
 def ending(code: int | None) -> str:
-    """How a program has ended, given its exit code: `with code 3`, `with code -9 (Killed)`."""
-    words = signal.strsignal(-code) if code is not None and code < 0 else None
-    return f"with code {code}" + (f" ({words})" if words else "")
+    """Describe an exit code: `with code 3`, `with code -9 (Killed)`."""
+    signal_name = signal.strsignal(-code) if code is not None and code < 0 else None
+    return f"with code {code}" + (f" ({signal_name})" if signal_name else "")
 
 
 def tail_of(log: Path, since: int = 0) -> str:
@@ -109,7 +109,7 @@ def tail_of(log: Path, since: int = 0) -> str:
 
 
 def tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
-    """The end of a log, without its first `since` bytes."""
+    """Return the last lines of a log, ignoring its first `since` bytes."""
     text = _text_of(log, since) or ""
     lines = text.strip()[-TAIL:].splitlines()
     if len(text.strip()) > TAIL and len(lines) > 1:
@@ -122,7 +122,7 @@ def error_and_tail_of(log: Path, since: int = 0) -> str:
 
 
 def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
-    """The end of a log, and before it the last line that names an error, if a long trace has pushed that line out.
+    """Return the last lines of a log, preceded by its last error if a long stack trace has pushed that out.
 
     Both are shown, because a server also logs errors that it survives.
     """
@@ -131,21 +131,21 @@ def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
 
 
 def cause_of(log: Path) -> str:
-    """The line of a log that says why the program has ended, wherever its trace has it, else the last lines."""
+    """Return the last error in a log or, if there is none, the last lines before any trailing stack trace."""
     lines = _end_of(log)
     if lines is None:
         return f"see {log}"
-    if named := _named(lines):
-        return named
+    if error := _named(lines):
+        return error
     last = _alike(lines[-1]) if lines else ""
-    trace = len(lines) > LAST_LINES and all(_alike(line) == last for line in lines[-LAST_LINES:])
-    while lines and (_FRAME.match(lines[-1]) or (trace and _alike(lines[-1]) == last)):
+    ends_in_trace = len(lines) > LAST_LINES and all(_alike(line) == last for line in lines[-LAST_LINES:])
+    while lines and (_FRAME.match(lines[-1]) or (ends_in_trace and _alike(lines[-1]) == last)):
         lines.pop()
     return " | ".join(line.strip() for line in lines[-LAST_LINES:])[-TAIL:] or tail_of(log)
 
 
 def error_in(log: Path, since: int = 0) -> str:
-    """The last line of a log that names an error; "" if there is none."""
+    """Return the last error in a log with its source location, or ""."""
     return _named(_end_of(log, since) or [])
 
 
@@ -164,12 +164,12 @@ def _text_of(log: Path, since: int) -> str | None:
 
 
 def _named(lines: Sequence[str]) -> str:
-    """The last line that names an error, and where in the program that was; "" if there is none."""
+    """Return the last error in these lines with its source location, or ""."""
     number = _last_error(lines)
     if number is None:
         return ""
-    place = None if _PLACE.search(f" {lines[number]}") else _place(lines, number)
-    return _error_at(lines, number) + (f" ({place[1]}:{place[2]})" if place else "")
+    location = None if _PLACE.search(f" {lines[number]}") else _place(lines, number)
+    return _error_at(lines, number) + (f" ({location[1]}:{location[2]})" if location else "")
 
 
 def _last_error(lines: Sequence[str]) -> int | None:
@@ -184,20 +184,20 @@ def _is_error(lines: Sequence[str], number: int) -> bool:
 
 
 def _failed_assertion(line: str) -> str:
-    """The failed assertion or sanitizer report in a line, without the time stamp before it; "" if there is none."""
-    found = _ASSERTION.search(line) or _SANITIZER.search(line)
-    return found[0] if found else ""
+    """Return the failed assertion or sanitizer report in a line, without the timestamp before it, or ""."""
+    match = _ASSERTION.search(line) or _SANITIZER.search(line)
+    return match[0] if match else ""
 
 
 def _error_at(lines: Sequence[str], number: int) -> str:
     cause = _failed_assertion(lines[number]) or lines[number].strip()
-    if cause.endswith(":") and len(lines) > number + 1:  # Rust says what it was on the next line
+    if cause.endswith(":") and len(lines) > number + 1:  # Rust prints the panic message on the next line.
         cause += f" {lines[number + 1].strip()}"
     return cause[:TAIL]
 
 
 def _place(lines: Sequence[str], cause: int) -> re.Match[str] | None:
-    """The program's innermost frame in a trace. Python prints the trace before the error, other languages after it."""
+    """Find the program's innermost stack frame. Python prints frames before the error, other languages after it."""
     trace = [
         *takewhile(
             lambda line: not line.startswith(("Traceback", "Exception Group Traceback")), reversed(lines[:cause])
@@ -213,13 +213,13 @@ def _is_frame(line: str) -> bool:
 
 
 def _alike(line: str) -> str:
-    """The line without its numbers, which is equal for the lines of most traces."""
+    """Remove the digits from a line, which makes the frames of most stack traces equal."""
     return re.sub(r"\d+", "", line)
 
 
 def crash_of(error: BaseException) -> Crashed:
-    """The report of an exception that has ended the run."""
-    from .traceback_lines import traceback_lines  # A valid run does without it.
+    """Build the `Crashed` event for an exception that ended the run."""
+    from .traceback_lines import traceback_lines  # Imported lazily: a passing run does not need it.
 
     frames, origin = traceback_lines(error), origin_of(error)
     if isinstance(error, NodeError) and error.parts:
@@ -231,9 +231,9 @@ def crash_of(error: BaseException) -> Crashed:
 
 
 def origin_of(error: BaseException) -> Origin:
-    """The class of an exception, and the innermost frame in the system's own code.
+    """Identify an exception by its class and the innermost frame in the system's own code.
 
-    Without such a frame, the function of Splitbrain that raised the exception tells contract violations apart.
+    Without such a frame, the Splitbrain function that raised the exception distinguishes contract violations.
     """
     first = first_cause(error)
     for each in (error, first):
@@ -262,7 +262,7 @@ def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
 
 
 def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
-    """The signal or exit code of a process, and the error in its log. Other lines of the log never count."""
+    """Identify a process exit by its signal or exit code and the error in its log. Other log lines are ignored."""
     status = "closed output" if code is None else exit_name(code)
     lines = _end_of(log, since) or []
     number = _last_error(lines)
@@ -273,13 +273,13 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
         last_words = fatal or (_LAST_WORDS.search(lines[-1]) if lines else None)
         return Origin(CRASH, _logged_reason(last_words) if last_words else "", status)
     error = _error_at(lines, number)
-    place = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
+    location = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
     reason = _without_values(error)
     if traceback := traceback_ending_at(lines, number):
         reason = traceback.without_variable_words(reason)
-    if place is None:
+    if location is None:
         return Origin(CRASH, reason, status)
-    return Origin(CRASH, reason, status, file=place[1], function=place[3] or "", line=int(place[2]))
+    return Origin(CRASH, reason, status, file=location[1], function=location[3] or "", line=int(location[2]))
 
 
 def _was_survived(lines: Sequence[str], error: int) -> bool:
@@ -290,7 +290,7 @@ def _was_survived(lines: Sequence[str], error: int) -> bool:
 
 
 def _logged_reason(error: re.Match[str]) -> str:
-    """`disk full` for `level=fatal msg="disk full"`, whose quotes would otherwise make it count as a value."""
+    """Extract `disk full` from `level=fatal msg="disk full"`. Quoted text would otherwise be masked as a value."""
     message = ": ".join(_MESSAGE_FIELD.findall(error.string)).replace('\\"', '"')
     is_structured = re.search(r'\b(msg|message)[="]', error.string)
     return _without_values(_REQUEST_FIELD.sub("…", message if message and is_structured else error[0]))
@@ -301,7 +301,7 @@ def _without_values(error: str) -> str:
 
 
 def sentence_of(error: BaseException) -> str:
-    """What went wrong, and the line that raised it."""
+    """Return the error's message with the source line that raised it."""
     return _with_line("the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error), error)
 
 
@@ -311,5 +311,5 @@ def _with_line(text: str, error: BaseException) -> str:
 
 
 def named_sentence_of(error: BaseException) -> str:
-    """The same with the error's class, as in `KeyError: 'x' (store.py:42)`."""
+    """Return the error's class, message and source line, as in `KeyError: 'x' (store.py:42)`."""
     return f"{type(error).__name__}{':' * bool(str(error))} {sentence_of(error).strip()}".strip()

@@ -6,5 +6,5 @@ OUT_OF_FILES = "too few file descriptors: raise the limit, for example with `uli
 
 
 def out_of_files(error: BaseException) -> bool:
-    """Whether that is because this process, or the machine, may open no further files: no failure of the system."""
+    """Return whether the process or machine ran out of file descriptors, which is not the tested system's fault."""
     return isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE)

@@ -1,4 +1,4 @@
-"""The kind of a world: all that is known of it before it starts, and how it is opened."""
+"""Describes a runtime before it starts: its static properties, and how to open it."""
 
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
@@ -18,59 +18,59 @@ from .runtime import InspectedRuntime, Runtime
 
 @dataclass(frozen=True)
 class RuntimeConfig:
-    """The arguments with which every world is opened."""
+    """The arguments for opening any runtime."""
 
     test: Test
     system: System
-    """As `RuntimeKind.fit` gave it."""
+    """The result of `RuntimeKind.fit`."""
     deployment: Deployment
     logs: Path | None = None
-    """A directory that exists, in which servers log. Without it their logs are not kept."""
+    """An existing directory for server logs. If None, the logs are discarded."""
     capture: Path | None = None
     """The file that packets are written to."""
     data: Path | None = None
-    """The directories of programs are copied here in the end."""
+    """The servers' data directories are copied here after the run."""
     trace: bool = False
-    """Whether the events of the trace are kept."""
+    """Whether to record trace events."""
     observed: bool = False
-    """Whether an inspected world records what each handler did, which takes several times as long."""
+    """Whether an inspected runtime records each handler's effects, which takes several times as long."""
     say: Callable[[str], None] = lambda _: None
-    """Is told what the start waits for."""
+    """Receives progress messages during startup."""
     plan: Plan | None = None
-    """For a world that must prepare for some faults before its servers start."""
+    """The fault schedule, for a runtime that must prepare some faults before its servers start."""
     line_recorder: Callable[[str, Callable[[Path], Path], Callable[[int], int]], Any] | None = None
     """Creates the recorder of a simulated server's source lines (tracer/lines/recorder.py). It requires `trace`."""
 
 
 @dataclass(frozen=True)
 class OwnFaults:
-    """Plans the faults of a world in place of the nemesis. They begin in their order, and outlast the run."""
+    """Plans a runtime's faults instead of the nemesis. They begin in order, and outlast the run."""
 
     families: Callable[[System, Test], Collection[str]]
-    """The families of the test's faults. Raises UsageError for those that cannot be injected."""
+    """Returns the test's fault types. Raises UsageError for unsupported ones."""
     plan: Callable[[System, Test], tuple[Fault, ...]]
 
 
 @dataclass(frozen=True, kw_only=True)
 class RuntimeKind:
-    """The facts known before a world starts. Each world has them, as `KIND` in a `kind.py` that loads everywhere."""
+    """The static description of a runtime. Each defines one as `KIND` in a `kind.py` that imports on any platform."""
 
     fit: Callable[[System, Test], System]
-    """The system as it runs here. Raises UsageError for options that make no sense here."""
+    """Adapts the system to this runtime. Raises UsageError for options that do not apply."""
     abilities: Callable[[Test], Capabilities]
     provenance: Callable[[System, Test], Provenance]
-    """The code that a run of the fitted system would depend on now."""
+    """Identifies the code that a run of the adapted system would currently depend on."""
     open: Callable[[RuntimeConfig], AbstractContextManager[Runtime]]
     repeatable: bool = False
-    """Whether time is virtual, and equal tests give equal runs. Only then are runs repeated and shrunk."""
+    """Whether runs are deterministic, in virtual time. Only such runs are rerun and shrunk."""
     costly: bool = False
-    """Whether even a short repeatable run takes seconds of CPU time. Then repeats are few, and use all cores."""
+    """Whether even a short deterministic run takes seconds of CPU time. If so, reruns are few and use all cores."""
     inspect: Callable[[RuntimeConfig], AbstractContextManager[InspectedRuntime]] | None = None
-    """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
+    """Opens a runtime with in-process node objects, which monitors can check and whose steps can be recorded."""
     can_be_simulated: bool = False
-    """Whether the user is told after a failure that the same test runs with `--mode simulated`."""
+    """Whether to suggest `--mode simulated` after a failure."""
     machine_note: Callable[[], str] = lambda: ""
-    """Returns a note on what is weaker on this machine than on others, or ""."""
+    """Returns a note on this machine's limitations, or ""."""
     own_faults: OwnFaults | None = None
     implied: tuple[str, ...] = ()
-    """The options of a test that the system's name decides here, and that a command must leave out."""
+    """The test options that the system's name implies, which a command line must omit."""

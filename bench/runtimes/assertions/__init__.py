@@ -1,4 +1,4 @@
-"""Assertions inside servers, which write JSON lines to a file as the SDKs of Antithesis do.
+"""Assertions inside servers, which are reported as JSON lines in the format of the Antithesis SDKs.
 
-`files.py` follows the files while they grow, `lines.py` reads a line, and `collector.py` sums up a run.
+`files.py` tails the output files, `lines.py` parses a line, and `collector.py` aggregates the results of a run.
 """

@@ -1,4 +1,4 @@
-"""Collects the assertions and events of all servers of a run, and adds them to the world's record."""
+"""Collects the assertions and events of all servers in a run, and adds them to the runtime's record."""
 
 import os
 import threading
@@ -22,24 +22,24 @@ from .python_catalogue import declared_in
 
 MOST_FINDINGS: Final = 20
 MOST_ASSERTIONS: Final = 5000
-"""Further assertions are not listed, but they are still judged."""
+"""Further assertions are not listed, but they are still checked."""
 MOST_EVENTS: Final = 2000
-"""Of each server, the record has so many events: the first half, and the last."""
+"""Per server. Beyond this limit, events are dropped from the middle of the run."""
 BUFFER: Final = 4096
-"""The C library writes the buffer of a file in multiples of so many bytes."""
+"""The C library flushes a full file buffer in multiples of this many bytes."""
 FLUSH: Final = "flush after each line (with the SDK for C++, call fflush(NULL))"
 
 
 @dataclass
 class _Stream:
-    """The number of bytes that a file has delivered, and those at its end that are no whole line yet."""
+    """The number of bytes received from a file, and its incomplete last line."""
 
     size: int = 0
     rest: bytearray = field(default_factory=bytearray)
 
 
 class Collector:
-    """Any thread may deliver chunks. `now` gives the time of a clock that is never set (nanoseconds)."""
+    """Parses chunks of assertion files, which any thread may deliver. `now` is a monotonic clock in nanoseconds."""
 
     def __init__(self, now: Callable[[], int]) -> None:
         self._now = now
@@ -49,16 +49,16 @@ class Collector:
         self._streams: dict[tuple[str, str], _Stream] = {}
         self._assertions: dict[tuple[AssertionKind, str], Assertion] = {}
         self._sources: set[str] = set()
-        """The files that have the listed assertions."""
+        """The source files that contain the listed assertions."""
         self._findings: dict[str, Finding] = {}
         self._events: dict[str, list[LogLine]] = {}
         self._dropped = Counter[str]()
         self._has_written: dict[str, bool] = {}
-        """For each server that has opened a file."""
+        """For each server that has opened an assertion file, whether it has written anything."""
         self._problem = ""
         """The first reason why a broken assertion may have been missed."""
         self._warnings: dict[str, str] = {}
-        """By their subjects, so that each names only the first server."""
+        """Keyed by subject, so that each warning appears once."""
 
     @property
     def is_broken(self) -> bool:
@@ -66,16 +66,16 @@ class Collector:
         return bool(self._findings)
 
     def note_on(self, error: BaseException) -> None:
-        """Name the first broken assertion in an error that ends a run without a result, as when a start fails."""
+        """Add the first failed assertion as a note to an error that aborts the run, such as a failed start."""
         if first := min(self._findings.values(), key=lambda each: each.time, default=None):
             error.add_note(f"before that, {first.node} violated {first.name}: {first.sentence}")
 
     def deliver_from(self, server: str) -> Deliver:
-        """The function that takes the chunks of this server."""
+        """Return the callback that receives this server's chunks."""
         return partial(self._take, server)
 
     def added_to(self, record: RuntimeRecord, end: int, origin: int = 0) -> RuntimeRecord:
-        """The record of a run that lasted until `end`, and whose time 0 was at `origin` of this clock."""
+        """Return the record with the collected results. Times become relative to `origin`, clamped to [0, `end`]."""
 
         def within_run(time: int) -> int:
             return min(max(0, time - origin), end)
@@ -98,7 +98,7 @@ class Collector:
         )
 
     def _unflushed(self) -> str:
-        """The problem if all files are empty. Each SDK begins with its version, so their buffers were lost."""
+        """Describe the problem if all files are empty. Every SDK first writes its version, so buffers were lost."""
         if not self._has_written or any(self._has_written.values()):
             return ""
         return (
@@ -117,7 +117,7 @@ class Collector:
             stream = self._streams.setdefault((server, chunk.file), _Stream())
             stream.size += len(chunk.data)
             self._has_written[server] = self._has_written.get(server, False) or bool(chunk.data)
-            # A writer that goes on at its old position in a truncated file leaves zeros before it.
+            # A writer that continues at its old offset in a truncated file leaves zeros before it.
             whole, newline, rest = chunk.data.replace(b"\0", b"").rpartition(b"\n")
             if newline:
                 for line in bytes(stream.rest + whole).split(b"\n"):
@@ -135,13 +135,13 @@ class Collector:
             self._doubt(server, f"wrote a line that cannot be read; {reason}: {text}")
 
     def _end(self, server: str, stream: _Stream, time: int) -> None:
-        """A kill may have cut the last line. That is no error, unless a buffer was lost. A whole entry counts."""
+        """Parse the unterminated last line. A kill may truncate it, which matters only if a buffer was lost."""
         is_cut = bool(self._read(server, bytes(stream.rest), time))
         if is_cut and stream.size % BUFFER == 0:
             self._doubt(server, f"buffers its assertion file, so a kill lost its last lines; {FLUSH}")
 
     def _read(self, server: str, line: bytes, time: int) -> str:
-        """Note the entries of a line. Returns why it cannot be read, or ""."""
+        """Record the entries of a line. Return the parse error, or ""."""
         try:
             for entry in entries_in(line.decode(errors="replace")):
                 if isinstance(entry, Event):
@@ -155,8 +155,8 @@ class Collector:
         return ""
 
     def _doubt(self, server: str, problem: str) -> None:
-        what, _, details = problem.partition("; ")
-        self._problem = self._problem or f"{MAY_BE_LOST}, because a server {what}; {server}: {details}"
+        summary, _, details = problem.partition("; ")
+        self._problem = self._problem or f"{MAY_BE_LOST}, because a server {summary}; {server}: {details}"
 
     def _note_event(self, server: str, event: Event, time: int) -> None:
         events = self._events.setdefault(server, [])

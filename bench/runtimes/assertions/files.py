@@ -1,7 +1,7 @@
-"""Gives each life of a server its files for assertions, and follows them while they grow.
+"""Assigns assertion files to a server each time it starts, and tails them.
 
-They must be regular files. The SDKs for Go, Rust and C++ truncate the file when they open it, and then write at their
-own position. So each command of a server gets another file, and an overwritten file is noticed.
+They must be regular files. The Go, Rust and C++ SDKs truncate the file when they open it, and then write at their own
+offset. So each command of a server gets a separate file, and overwrites are detected.
 """
 
 import re
@@ -24,20 +24,20 @@ with suppress(ImportError):  # Windows lacks it, and runs no programs that write
 VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
 LARGEST: Final = 64 << 20
-"""Bytes of assertions and events that are read of one file."""
+"""The maximum bytes of assertions and events to read from one file."""
 MOST_GUIDANCE: Final = 4 << 30
-"""The same for the hints to a fuzzer. Some comparisons of the SDKs, such as `always_some`, write one at each call."""
+"""The byte limit for fuzzer guidance. Some SDK comparisons, such as `always_some`, write guidance on every call."""
 AT_ONCE: Final = 1 << 18
 OVERLAP: Final = 256
-"""So many of the bytes that were read last are read again, to see whether they are still there."""
+"""The number of bytes before the read position that are reread to detect an overwrite."""
 _GUIDANCE: Final = re.compile(rb'\{\s*"antithesis_guidance"[^\n]*\n?')
 
 
 class Chunk(msgspec.Struct, frozen=True):
     """The next bytes of a file. They were written `offset` nanoseconds from now, which is negative for the past.
 
-    `is_last` says that no bytes continue them. `problem` says why lines of the file may have been lost. After a
-    semicolon it has details and advice.
+    `is_last` marks the end of the stream. `problem` explains why lines may have been lost, with details and advice
+    after a semicolon.
     """
 
     file: str
@@ -51,7 +51,7 @@ Deliver = Callable[[Chunk], None]
 
 
 class GrowingFile:
-    """Delivers what is added to the file with this descriptor, which it closes in the end."""
+    """Tails a file and delivers the appended data. It owns the descriptor."""
 
     def __init__(self, name: str, descriptor: int, deliver: Deliver) -> None:
         self._name = name
@@ -61,7 +61,7 @@ class GrowingFile:
         self._overlap = b""
 
     def look(self, offset: int | None) -> None:
-        """`offset` is as in `Chunk`. With None, it follows from the real time of the last write."""
+        """Deliver new data. `offset` is as in `Chunk`; None derives it from the file's modification time."""
         status = fstat(self._descriptor)
         if status.st_size == self._position:
             return
@@ -76,7 +76,7 @@ class GrowingFile:
             self._cut()
 
     def close(self, offset: int | None) -> None:
-        """Deliver the rest. Its writers must have ended."""
+        """Deliver the remaining data and close the file. Its writers must have exited."""
         checksum = 0
         for start in range(0, self._position, AT_ONCE):
             checksum = crc32(pread(self._descriptor, min(AT_ONCE, self._position - start), start), checksum)
@@ -110,12 +110,12 @@ class GrowingFile:
         """Empty the file, so that it does not fill the disk."""
         ftruncate(self._descriptor, 0)
         if self._guidance > MOST_GUIDANCE:
-            much = f"{MOST_GUIDANCE >> 30} GiB of fuzzer guidance"
+            limit = f"{MOST_GUIDANCE >> 30} GiB of fuzzer guidance"
             advice = "in hot loops, use `always` instead of comparisons such as `always_some`"
         else:
-            much = f"{LARGEST >> 20} MiB of assertions and events"
+            limit = f"{LARGEST >> 20} MiB of assertions and events"
             advice = "write only the first true and the first false result of each assertion, and fewer events"
-        self._forget(f"wrote more than {much}, and the rest was not read; {advice}")
+        self._forget(f"wrote more than {limit}, and the rest was not read; {advice}")
 
     def _forget(self, problem: str) -> None:
         self._deliver(Chunk(self._name, is_last=True, problem=problem))
@@ -123,12 +123,12 @@ class GrowingFile:
 
 
 def folder_of(server: str, workspace: Path) -> Path:
-    """The folder of a server's files. It lies beside the server's directory, so no fault of the disk reaches it."""
+    """Return the folder for a server's assertion files. It is outside the data directory, safe from disk faults."""
     return workspace / f"assertions-{quote(server, safe='')}"
 
 
 class AssertionFiles:
-    """The files of one server in a `workspace`. Its programs may know the workspace by another name, `known_as`."""
+    """The assertion files of one server. `known_as` is the workspace's path as the server sees it, if different."""
 
     def __init__(self, server: str, workspace: Path, deliver: Deliver, known_as: Path | None = None) -> None:
         self._server = quote(server, safe="")
@@ -137,11 +137,11 @@ class AssertionFiles:
         self._deliver = deliver
         self._count = 0
         self._paths: list[str] = []
-        """The files of its present life. Most programs never make them."""
+        """The paths assigned since the server last started. Most programs never create the files."""
         self._open: dict[str, GrowingFile] = {}
 
     def new(self) -> dict[str, str]:
-        """The environment that names a new file, for a command that is about to start."""
+        """Assign a new file to a command that is about to start, and return the environment that names it."""
         self._count += 1
         name = f"{self._server}.{self._count}.jsonl"
         with suppress(OSError):  # A workspace that cannot be written ends the run with an error of its own.
@@ -150,13 +150,13 @@ class AssertionFiles:
         return {VARIABLE: str(self._known_as / name)}
 
     def look(self, offset: int | None = None) -> None:
-        """Deliver what is new. `offset` is as for `GrowingFile.look`."""
+        """Deliver new data. `offset` is as for `GrowingFile.look`."""
         for path in self._paths:
             if path in self._open or (access(path, F_OK) and self._follow(path)):
                 self._open[path].look(offset)
 
     def end(self, offset: int | None = None) -> None:
-        """A life has ended. Deliver the rest, also of further files that the server has made in the folder."""
+        """After the server exits, deliver the rest of every file in its folder, and remove the folder."""
         for path in sorted(map(str, self._folder.glob("*"))):
             if path not in self._open:
                 self._follow(path)

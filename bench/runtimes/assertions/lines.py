@@ -20,7 +20,7 @@ IGNORED: Final = ("antithesis_sdk", "antithesis_guidance")
 """The version of the SDK, and hints for a fuzzer. An assertion with guidance has a line of its own too."""
 
 LONGEST_NAME, LONGEST_DETAILS = 300, 600
-"""Characters that are kept of a message or a path, and of details."""
+"""The maximum characters of a message or path, and of details."""
 
 _DECODER: Final = json.JSONDecoder(strict=False)  # the SDK for C++ does not escape control characters
 _TEXT_OR_NO_NUMBER: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
@@ -38,7 +38,7 @@ _NOWHERE: Final = Location("file", "function", 0)
 
 
 class Evaluation(msgspec.Struct, frozen=True):
-    """One result of an assertion. Without `hit` it is an entry of the catalogue, which only says that it exists."""
+    """One result of an assertion. If `hit` is false, it is a catalogue entry, which only declares the assertion."""
 
     assert_type: Literal["always", "sometimes", "reachability"]
     message: str
@@ -78,7 +78,7 @@ class Evaluation(msgspec.Struct, frozen=True):
 
     @property
     def place(self) -> str:
-        """Such as `store.py:25`; "" if the file is not known."""
+        """The source location, such as `store.py:25`, or "" if the file is unknown."""
         if self.location is None or not self.location.file:
             return ""
         file, line = truncate_text(self.location.file, LONGEST_NAME), self.location.begin_line
@@ -90,7 +90,7 @@ class Evaluation(msgspec.Struct, frozen=True):
 
 
 class Event(msgspec.Struct, frozen=True):
-    """Something that a server tells of itself."""
+    """A custom event that a server reports."""
 
     name: str
     details: Any
@@ -101,12 +101,12 @@ class Event(msgspec.Struct, frozen=True):
 
 
 def entries_in(line: str) -> Iterator[Evaluation | Event]:
-    """The entries of a line. Raises ValueError with the reason if a part of the line cannot be read.
+    """Yield the entries of a line. Raise ValueError if part of it cannot be parsed.
 
-    The SDK for Rust writes the end of a line by itself, so two threads can put their objects on one line.
+    The Rust SDK writes the newline separately, so two threads can put their objects on one line.
     """
     if "nan" in line or "inf" in line:  # as the SDK for C++ writes such numbers
-        line = _TEXT_OR_NO_NUMBER.sub(lambda found: _IN_JSON.get(found[0], found[0]), line)
+        line = _TEXT_OR_NO_NUMBER.sub(lambda match: _IN_JSON.get(match[0], match[0]), line)
     while line := line.strip():
         try:
             entry, end = _DECODER.raw_decode(line)
@@ -129,7 +129,7 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
 
 
 def shown(details: object) -> str:
-    """Details as JSON that is safe to print; "" if there are none."""
+    """Format details as JSON that is safe to print, or as "" if there are none."""
     try:
         return "" if details in (None, {}) else truncate_text(json.dumps(details, ensure_ascii=False), LONGEST_DETAILS)
     except RecursionError:
@@ -137,8 +137,12 @@ def shown(details: object) -> str:
 
 
 def _evaluation(value: object) -> Evaluation:
-    """The Python SDK writes a condition as it is given, such as `[]`, and judges it by its truth. Other writers must
-    give true or false. All SDKs write `display_type`. The text "false" is taken for a mistake in any case."""
+    """Validate and convert a decoded assertion.
+
+    The Python SDK writes a condition unchanged, such as `[]`, and uses its truth value. So conditions from SDKs, which
+    all write `display_type`, are coerced to bool. Other writers must use true or false. The string "false" is always
+    rejected as a likely mistake.
+    """
     if isinstance(value, dict) and "display_type" in value and value.get("condition", "false") != "false":
         value = {**value, "condition": bool(value["condition"])}
     try:
@@ -146,6 +150,6 @@ def _evaluation(value: object) -> Evaluation:
     except msgspec.ValidationError as error:
         kinds = "; expected always, sometimes or reachability" if "$.assert_type" in str(error) else ""
         message = value.get("message") if isinstance(value, dict) else None
-        which = f"in “{truncate_text(message, 60)}”, " if isinstance(message, str) else ""
-        raise ValueError(f"{which}{error}{kinds}") from None
+        context = f"in “{truncate_text(message, 60)}”, " if isinstance(message, str) else ""
+        raise ValueError(f"{context}{error}{kinds}") from None
     return msgspec.structs.replace(evaluation, location=None) if evaluation.location == _NOWHERE else evaluation

@@ -11,7 +11,7 @@ from .lines import Evaluation, Location
 
 
 def declared_in(file: str) -> tuple[Evaluation, ...]:
-    """The file's entries of the catalogue. There are none if the file or the SDK is not on this machine."""
+    """Return the assertions declared in a file, or none if the file or the SDK is not on this machine."""
     if not (file.endswith(".py") and os.path.isabs(file) and os.path.isfile(file)):
         return ()
     return _scan(file, os.stat(file).st_mtime_ns)
@@ -23,7 +23,7 @@ def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
         from antithesis.catalog import scan_source
 
         with tokenize.open(file) as source:
-            found = scan_source(source.read(), file)
+            declarations = scan_source(source.read(), file)
     except (ImportError, OSError, SyntaxError, ValueError):
         return ()
     return tuple(
@@ -34,5 +34,5 @@ def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
             must_hit=each.kind.must_hit,
             location=Location(file, each.location.function, each.location.begin_line),
         )
-        for each in found
+        for each in declarations
     )

@@ -11,18 +11,18 @@ from .propagation import Everywhere
 from .requests import Body, answer, request
 
 ADDED: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "elements"}
-"""What is to reach every node, by workload."""
+"""For workloads whose items must reach every node, the name of those items in reports."""
 
 
 class Client:
-    """A client, which asks the nodes `servers` in turn, and waits for the reply to its last request."""
+    """Sends requests to `servers` round-robin, and waits only for the reply to its latest request."""
 
     def __init__(self, name: str, servers: Sequence[str], ask: Callable[["Client", Invocation], None]) -> None:
         self.name = name
         self.servers = cycle(servers)
         self._ask = ask
         self.asked: tuple[int, Invocation] | None = None
-        """The number of its request, and the operation that it stands for."""
+        """The message ID and operation of the pending request."""
 
     def invoke(self, op: Invocation) -> None:
         self._ask(self, op)
@@ -32,7 +32,7 @@ class Client:
 
 
 def clients_of(count: int, nodes: Sequence[str], ask: Callable[[Client, Invocation], None]) -> list[Client]:
-    """Clients c0, c1, …, one for each node in turn. Where there are fewer of them, each asks several nodes."""
+    """Create clients c0, c1, … and assign them nodes round-robin. With too few clients, each gets several nodes."""
     return [
         Client(f"c{number}", nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],), ask)
         for number in range(count)
@@ -40,13 +40,13 @@ def clients_of(count: int, nodes: Sequence[str], ask: Callable[[Client, Invocati
 
 
 class Answers:
-    """What clients were answered. `invoked` and `ok` count operations, `warnings` are about answers that do no harm."""
+    """Matches replies to requests. `invoked` and `ok` count operations; `warnings` describe harmless deviations."""
 
     def __init__(self, workload: str) -> None:
         self.invoked = 0
         self.ok = 0
         self.servers: dict[int, str] = {}
-        """The node that answered each operation, by its number."""
+        """The node that replied to each operation, by operation ID."""
         self.warnings: dict[str, str] = {}
         self.everywhere = Everywhere(ADDED[workload]) if workload in ADDED else None
         self._workload = workload
@@ -54,34 +54,34 @@ class Answers:
 
     @property
     def available(self) -> float:
-        """The part of the operations that were ok."""
+        """The fraction of operations that succeeded."""
         return self.ok / self.invoked if self.invoked else 1.0
 
     def ask(self, client: Client, op: Invocation, number: int) -> Body:
-        """The body of the request that the client sends now."""
+        """Mark the operation as pending, and return its request body."""
         client.asked = number, op
         self.invoked += 1
         return {**request(self._workload, op), "msg_id": number}
 
     def take(self, client: Client, src: str, body: Body, now: int) -> tuple[Invocation, list[RuntimeEvent]] | None:
-        """What is to be reported of an answer, with its operation; None if nobody waits for it any more.
+        """Return the operation that a reply completes and the events to report, or None if it is not pending.
 
-        An answer that is not as the protocol has it breaks it, which is reported once for each operation of a node.
+        A malformed reply is a protocol violation, which is reported once per node and operation type.
         """
         if client.asked is None or body.get("in_reply_to") != client.asked[0]:
             return None
         op = client.asked[1]
         client.asked = None
         self.servers[op.operation] = src
-        completed, problem, odd = answer(self._workload, op, body)
-        reports: list[RuntimeEvent] = [completed]
+        completed, problem, warning = answer(self._workload, op, body)
+        events: list[RuntimeEvent] = [completed]
         if problem and (src, op.f) not in self._problems:
             self._problems.add((src, op.f))
-            reports.append(InvariantBroken("protocol", problem, src))
-        if odd:
-            self.warnings.setdefault(odd, f"{src}: {odd}")
+            events.append(InvariantBroken("protocol", problem, src))
+        if warning:
+            self.warnings.setdefault(warning, f"{src}: {warning}")
         if completed.outcome == "ok":
             self.ok += 1
             if self.everywhere is not None:
                 self.everywhere.take(op, completed.output, now)
-        return op, reports
+        return op, events

@@ -15,8 +15,10 @@ BUILDS = {"go run": "go build -o node .", "cargo run": "cargo build --release", 
 
 
 def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
-    """The program, by its path or its name, and its arguments: files that are here, and paths that are, are named from
-    the root, after a `=` too. Raises UsageError if there is no such program."""
+    """Split the `--bin` command into words. Raise UsageError if the program does not exist.
+
+    The executable and any arguments that name existing files or paths, even after a `=`, become absolute.
+    """
     if set(chosen) != {program}:
         raise UsageError(f"maelstrom needs a program to test: {HINT}")
     words = _words_of(chosen[program])
@@ -36,13 +38,13 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
 
 
 def advice_to_build(command: Sequence[str]) -> str:
-    """What to do in place of a command that builds the program whenever it runs, such as `go run`; else ""."""
+    """Return advice for a command that builds the program on every run, such as `go run`, or "" for others."""
     build = BUILDS.get(" ".join([Path(command[0]).name, *command[1:2]]))
     return f"build it first ({build}), and pass the executable to --bin" if build else ""
 
 
 def fingerprint(command: Sequence[str]) -> str:
-    """A short hash of the files that the command names."""
+    """Return a short hash of the files that the command names."""
     digest = hashlib.sha256()
     for path in (Path(word.rpartition("=")[2]) for word in command):
         with suppress(OSError):
@@ -51,7 +53,7 @@ def fingerprint(command: Sequence[str]) -> str:
 
 
 def _words_of(command: str) -> list[str]:
-    """The path of a file is one word, also if it has spaces."""
+    """Split a command like a shell, unless the whole string is a file path, which may contain spaces."""
     if os.path.isfile(command):
         return [command]
     try:
@@ -66,18 +68,18 @@ def _names_its_sources(words: Sequence[str]) -> bool:
 
 
 def _from_the_root(word: str) -> str:
-    before, sign, named = word.rpartition("=")
-    here = Path(named)
-    if here.is_file() or ("/" in named and here.exists()):
-        return f"{before}{sign}{here.absolute()}"
+    before, sign, value = word.rpartition("=")
+    path = Path(value)
+    if path.is_file() or ("/" in value and path.exists()):
+        return f"{before}{sign}{path.absolute()}"
     return word
 
 
 def folders_of(command: Sequence[str]) -> list[Path]:
-    """The folders and Python modules that are here and that arguments call by their names alone.
+    """Return the entries of the working directory, such as folders and Python modules, that bare arguments name.
 
-    These may as well be names of something else, and so stay as they are: each node finds them in its own directory.
+    A bare name could mean something else, so it is not rewritten. Each node finds the entry in its own directory.
     """
     names = [word.rpartition("=")[2] for word in command[1:]]
-    found = (Path(each) for name in names for each in (name, f"{name}.py") if name.strip(".") and "/" not in name)
-    return sorted({path.absolute() for path in found if path.exists()})
+    candidates = (Path(each) for name in names for each in (name, f"{name}.py") if name.strip(".") and "/" not in name)
+    return sorted({path.absolute() for path in candidates if path.exists()})

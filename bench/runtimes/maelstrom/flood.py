@@ -7,7 +7,7 @@ from splitbrain.errors import WorldError
 from splitbrain.support.units import SECOND
 
 FOR_EACH_REQUEST: Final = 20
-"""A node may send so many messages more for each request that a client has made in the same second."""
+"""The extra messages that a node may send per client request in the same second."""
 
 
 class FloodLimit:
@@ -20,11 +20,11 @@ class FloodLimit:
         self._types: defaultdict[str, Counter[str]] = defaultdict(Counter)
 
     def requested(self) -> None:
-        """A client has sent a request."""
+        """Count a client request."""
         self._requests += 1
 
     def sent(self, node: str, type_: str, now: int) -> None:
-        """A node has sent a message. Raises WorldError if it is one too many."""
+        """Count a node's message. Raise WorldError if it exceeds the limit."""
         if now - self._began >= SECOND:
             self._began, self._requests = now, 0
             self._types.clear()

@@ -1,4 +1,4 @@
-"""The kinds of the two worlds of programs that speak Maelstrom's protocol: in real time, and simulated."""
+"""Describes the two runtimes for Maelstrom programs: real and simulated."""
 
 from contextlib import AbstractContextManager
 from dataclasses import replace
@@ -61,7 +61,7 @@ def _simulated_abilities(test: Test) -> Capabilities:
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:
-    """A seed gives the same run only with the same program, so its files are told apart by their content."""
+    """Include a hash of the program's files, because a seed reproduces a run only with the same program."""
     files = fingerprint(command_of(system.program, dict(test.binaries)))
     programs = {name: f"{command} ({files})" for name, command in test.binaries}
     return msgspec.structs.replace(provenance(system.deploy.__module__, programs, kernel=VERSION), host=properties())

@@ -8,10 +8,10 @@ from ..nodes.links import Link, Parcel
 
 
 class Links:
-    """The link from each name to each other, and the lever `Links`. `release` gets messages that a fault has kept back.
+    """Implements the `Links` fault primitive for all pairs of names. `release` receives messages that a fault held.
 
-    What is sent goes by the names that it bears, as in Maelstrom: a node may pass a client's request on as if it came
-    from the client.
+    As in Maelstrom, a message's source and destination fields select its link, so a node may forward a request under
+    the client's name.
     """
 
     def __init__(
@@ -23,11 +23,10 @@ class Links:
         self._links: dict[tuple[str, str], Link] = {}
 
     def __contains__(self, name: str) -> bool:
-        """Whether somebody is called so."""
         return name in self._names
 
     def link(self, src: str, dst: str) -> Link:
-        """The way from one to the other."""
+        """Return the directed link from `src` to `dst`, creating it on first use."""
         if (src, dst) not in self._links:
             self._links[src, dst] = Link(src, dst)
         return self._links[src, dst]
@@ -36,7 +35,7 @@ class Links:
         self.link(src, dst).cut(effect)
 
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
-        """Messages of clients are never duplicated: a request has no mark by which a node could know its duplicate."""
+        """Apply a message fault. Client messages are never duplicated, because nodes cannot deduplicate requests."""
         if fault.family != "messages.duplicate" or not self.involve_client(src, dst):
             self.link(src, dst).disturb(fault, effect)
 
@@ -46,5 +45,4 @@ class Links:
             self._release(link, parcel)
 
     def involve_client(self, src: str, dst: str) -> bool:
-        """Whether one of the two is a client."""
         return src in self._clients or dst in self._clients

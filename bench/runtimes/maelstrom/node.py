@@ -1,4 +1,4 @@
-"""A node: a program that reads messages as lines and writes them as lines, however it is run."""
+"""The base class for a Maelstrom node, a program that reads and writes one JSON message per line."""
 
 from abc import ABC, abstractmethod
 from pathlib import Path
@@ -19,7 +19,7 @@ GREETING: Final = b'Assertion output will be sent to: "'
 
 
 class Message(msgspec.Struct, frozen=True):
-    """What goes from one node to another. Whatever `id` a node gives it, it gets a number of the network's."""
+    """A Maelstrom message. The network assigns its own `id`, ignoring the sender's."""
 
     src: str
     dest: str
@@ -28,12 +28,17 @@ class Message(msgspec.Struct, frozen=True):
 
 
 class Node(ABC):
-    """One node. `up` while its process runs, `blocked` while that is paused, `greeted` once it has answered `init`,
-    `ready` once it is set up.
+    """The state of one node.
 
-    `leads` says whether it is the node that asks the others most, which is all that can be seen of who leads.
-    `untold` are the messages of its setting up that it has not answered yet. `early` is what others have sent it before
-    it was greeted: who, and what. Its standard error goes to `log`.
+    Attributes:
+        log: The file that receives its standard error.
+        up: Whether its process is running.
+        blocked: Whether its process is paused.
+        greeted: Whether it has replied to `init`.
+        ready: Whether its setup is complete.
+        leads: Whether it sends the most requests to other nodes, which is the only visible sign of leadership.
+        untold: The setup messages that it has not replied to yet.
+        early: The sender and body of each message that arrived before it replied to `init`.
     """
 
     tries = 0
@@ -54,31 +59,31 @@ class Node(ABC):
 
     @abstractmethod
     def write(self, line: bytes) -> None:
-        """Have it read a line, when it comes to that."""
+        """Queue a line for the node's standard input."""
 
     def believes(self) -> str:
-        """Its role, as it seems."""
+        """Return the node's inferred role."""
         return "leader" if self.leads else ""
 
     @property
     def missing(self) -> str:
-        """What it has not answered yet, while it is not ready."""
+        """The type of the setup message that still needs a reply. Meaningful only until the node is ready."""
         return str(self.untold[0]["type"]) if self.untold else "init"
 
     def greet(self) -> list[tuple[str, Body]]:
-        """Note that the node has answered `init`, and give the messages that have waited for that."""
+        """Record the reply to `init`, and return the messages that were waiting for it."""
         self.greeted = True
         early, self.early = self.early, []
         return early
 
     def lines(self, output: bytes) -> list[bytes]:
-        """The lines that this part of its output completes."""
+        """Buffer a chunk of output, and return the lines that it completes."""
         self._unread += output
         *lines, self._unread = self._unread.split(b"\n")
         return [bytes(line) for line in lines if line.strip() and not line.startswith(GREETING)]
 
     def _begin_anew(self, *, up: bool) -> None:
-        """Forget the conversation with the process that has ended."""
+        """Reset the protocol state when a process starts or ends."""
         self.up = up
         self.blocked = self.greeted = self.ready = False
         self.early.clear()
@@ -86,14 +91,14 @@ class Node(ABC):
 
 
 def parsed(line: bytes, node: str) -> Message:
-    """The message in a line that the node has written. Raises ContractError if there is none."""
+    """Parse a line of a node's output. Raise ContractError if it is not a message."""
     try:
         message = msgspec.json.decode(line, type=Message)
     except msgspec.DecodeError as error:
-        shown = line.decode(errors="backslashreplace")
-        shown = shown if len(shown) <= SHOWN else shown[:SHOWN] + "…"
+        excerpt = line.decode(errors="backslashreplace")
+        excerpt = excerpt if len(excerpt) <= SHOWN else excerpt[:SHOWN] + "…"
         raise CrashError(
-            f"{node} wrote a line to standard output that is not a message: {shown} ({error}); write logs to standard "
+            f"{node} wrote a line to standard output that is not a message: {excerpt} ({error}); write logs to standard "
             "error",
             Origin(CRASH, error="invalid output"),
         ) from None

@@ -13,21 +13,19 @@ from .requests import Body
 from .services import error
 
 FAILED, UNKNOWN = 14, 13
-"""The errors that stand for an operation that has not happened, and for one of which nobody knows."""
+"""Maelstrom's error codes for a definite failure and an unknown outcome."""
 
 
 class RequestedOperation(NamedTuple):
-    """An operation: its f, key and input."""
-
     f: str
     key: Value = None
     input: Value = None
 
 
 def operations_of(body: Body) -> Sequence[RequestedOperation] | None:
-    """What a request asks for, one operation after the other; None if there is no such request.
+    """Translate a request into a sequence of operations, or None if its type is unknown.
 
-    Raises KeyError if a field is missing, and ValueError or AttributeError if one cannot be read.
+    Raises KeyError if a field is missing, and ValueError or AttributeError if one is malformed.
     """
     key = to_value(body.get("key"))
     match body["type"]:
@@ -57,29 +55,29 @@ def operations_of(body: Body) -> Sequence[RequestedOperation] | None:
 
 
 def _number_of(payload: Any) -> int:
-    """What stands for the payload of an echo: pings carry numbers."""
+    """Map an echo payload to an integer, because pings carry only numbers."""
     return payload if isinstance(payload, int) else zlib.crc32(msgspec.json.encode(payload))
 
 
 def reply_of(body: Body, asked: Sequence[RequestedOperation], outputs: Sequence[Value], field: str = "value") -> Body:
-    """The reply to a request whose operations had these outputs. What was read is in the field of that name."""
+    """Build the reply to a request from its operations' outputs. A read's result goes in `field`."""
     type_ = body["type"]
-    given = [to_json(output) for output in outputs]
-    by_key = dict(zip((one.key for one in asked), given, strict=True))
+    values = [to_json(output) for output in outputs]
+    by_key = dict(zip((operation.key for operation in asked), values, strict=True))
     fields: Body = {}
     match type_:
         case "echo":
-            fields = {"echo": body["echo"] if given[0] == _number_of(body["echo"]) else given[0]}
+            fields = {"echo": body["echo"] if values[0] == _number_of(body["echo"]) else values[0]}
         case "generate":
-            fields = {"id": given[0]}
-        case "read" if "key" in body and given[0] is None:
+            fields = {"id": values[0]}
+        case "read" if "key" in body and values[0] is None:
             return error(20, "key does not exist")
         case "read":
-            fields = {field: given[0]}
-        case "cas" if not given[0]:
+            fields = {field: values[0]}
+        case "cas" if not values[0]:
             return error(22, f"it was not {body['from']!r}")
         case "send":
-            fields = {"offset": given[0]}
+            fields = {"offset": values[0]}
         case "poll":
             fields = {"msgs": by_key}
         case "list_committed_offsets":
@@ -88,5 +86,5 @@ def reply_of(body: Body, asked: Sequence[RequestedOperation], outputs: Sequence[
 
 
 def failure(outcome: Outcome, words: str | None) -> Body:
-    """The reply to a request of which an operation ended otherwise than well."""
+    """Build the error reply to a request whose operation failed or has an unknown outcome."""
     return error(FAILED if outcome == "fail" else UNKNOWN, words or outcome)

@@ -15,13 +15,13 @@ from ..processes.workspace import Process
 from .node import Node
 
 LARGEST: Final = 1 << 16
-"""Bytes that are read at once, at most."""
+"""The maximum bytes per read."""
 ENDING: Final = 1.0
-"""Seconds that a process has to end once it has closed its standard output."""
+"""Seconds to wait for a process to exit after it closes its standard output."""
 
 
 class ProcessNode(Node):
-    """Runs `command` in `directory`. `started` is called with the node and the number of each new process."""
+    """Runs `command` in `directory`. `started` is called with the node and the PID of each new process."""
 
     def __init__(
         self,
@@ -45,11 +45,10 @@ class ProcessNode(Node):
         self._processes = Processes(f"{directory}/", log)
 
     def processes(self) -> Sequence[Process]:
-        """Its processes at present."""
         return self._processes.all()
 
     def start(self) -> None:
-        """Start its process. Raises ContractError if there is none to be started."""
+        """Start the process. Raise ContractError if that fails."""
         self.unwritten.clear()
         try:
             process = self._processes.talk(self._command, self.assertions.new(), self._directory)
@@ -66,7 +65,7 @@ class ProcessNode(Node):
         self._started(self, process.pid)
 
     def kill(self, family: Family = "kill") -> None:
-        """End its process, whatever it does."""
+        """Kill the node's processes, collect their last assertions and close the pipes."""
         self._processes.kill()
         self.assertions.end()
         if self.up:
@@ -75,17 +74,15 @@ class ProcessNode(Node):
         self._begin_anew(up=False)
 
     def pause(self) -> None:
-        """Stop its process."""
         self.blocked = True
         self._processes.pause()
 
     def resume(self) -> None:
-        """Let its process go on."""
         self._processes.resume()
         self.blocked = False
 
     def code(self) -> int | None:
-        """The exit code of its process, whose output has come to an end; None if it goes on without it."""
+        """Wait briefly for the exit code after the output has closed. Return None if the process keeps running."""
         try:
             return self._process.wait(ENDING)
         except TimeoutExpired:
@@ -110,7 +107,7 @@ class ProcessNode(Node):
             self.unwritten.clear()
 
     def read(self) -> list[bytes] | None:
-        """The lines that it has written; None at the end of its output."""
+        """Return the new complete lines of output, or None at end of file."""
         try:
             data = os.read(self.reads, LARGEST)
         except BlockingIOError:

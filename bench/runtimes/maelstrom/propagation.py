@@ -8,8 +8,10 @@ from splitbrain.support.units import SECOND
 
 
 class Everywhere:
-    """Measures, for each value, the time from its acknowledgement to the last read that was asked for later and did not
-    have it yet, as Jepsen's `set-full` does for its stable latencies. `what` is how the values are called."""
+    """Measures the time from each value's acknowledgement to the invocation of the last read that missed it.
+
+    This is the stable latency of Jepsen's `set-full`. `what` names the values in the summary.
+    """
 
     def __init__(self, what: str) -> None:
         self._what = what
@@ -17,7 +19,7 @@ class Everywhere:
         self._missed: dict[Hashable, int] = {}
 
     def take(self, op: Invocation, output: Value, now: int) -> None:
-        """Take in an operation that was answered now (nanoseconds)."""
+        """Record an operation that completed at `now` (nanoseconds)."""
         if op.f == "add":
             self._known[op.input] = now
         elif op.f == "read" and isinstance(output, tuple):
@@ -27,7 +29,7 @@ class Everywhere:
 
     @property
     def sentence(self) -> str:
-        """The median and the longest; "" if nothing was added."""
+        """A summary of the median and maximum latency, or "" if nothing was added."""
         if not self._known:
             return ""
         times = sorted(max(0, self._missed.get(value, 0) - known) for value, known in self._known.items())

@@ -23,7 +23,7 @@ from .process_node import ProcessNode
 from .runtime import MaelstromRuntime
 
 LONGEST: Final = 0.1
-"""Seconds that are waited at once, at most. After so long a node is found to have failed whose output stays open."""
+"""The maximum poll timeout in seconds. It bounds the time to detect a failed node whose output stays open."""
 
 
 class RealTimeWorld(MaelstromRuntime):
