@@ -1,4 +1,4 @@
-"""Runs an event loop inside another one: a notebook has one of its own, and so have worlds that are not simulated."""
+"""Lets an event loop run inside another one, such as that of a notebook or a real-time runtime."""
 
 import sys
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def own_loop() -> Iterator[None]:
-    """Hide the event loop that this is called from, if any, so that another can run: the outer one waits anyway."""
+    """Hide the running event loop, if any, so that another can run. The outer loop is blocked meanwhile anyway."""
     if "asyncio" not in sys.modules:  # Then no loop runs, and a simulated run need not load it.
         yield
         return

@@ -1,4 +1,4 @@
-"""Names a step that gives a test the network that it needs. Only options that work on this machine are suggested."""
+"""Advises how to enable the network that a test needs, suggesting only options that work on this machine."""
 
 import sys
 from collections.abc import Collection

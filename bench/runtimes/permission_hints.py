@@ -14,19 +14,19 @@ _SETTINGS: Final = (
     ("namespace", UBUNTU, "1", "0"),
     ("ptrace", "kernel.yama.ptrace_scope", "2", "1"),
 )
-"""A word of the obstacle, a setting of the kernel, the value that forbids it, and one that allows it."""
+"""Rows of (keyword in the error, sysctl name, forbidding value, allowing value)."""
 
 
 def remedy(obstacle: str, root: Path = Path("/")) -> str:
-    """A clause such as "run `sudo sysctl …`"; "" if the obstacle is no matter of permission."""
+    """Return advice such as "run `sudo sysctl …`", or "" if the obstacle is not a missing permission."""
     if "forbids" not in obstacle:
         return ""
     if "ptrace" in obstacle and _setting(root, "kernel.yama.ptrace_scope") == "3":
         return "set `kernel.yama.ptrace_scope=1` in /etc/sysctl.d, and restart the machine"
-    wrong = [
+    assignments = [
         f"{name}={good}" for word, name, bad, good in _SETTINGS if word in obstacle and _setting(root, name) == bad
     ]
-    sysctl = f"run `sudo sysctl {' '.join(wrong)}`" if wrong else ""
+    sysctl = f"run `sudo sysctl {' '.join(assignments)}`" if assignments else ""
     if options := _options_of_container(root):
         if os.environ.get("GITLAB_CI"):  # Its runners cannot pass `systempaths`.
             return "use a GitLab runner with `privileged = true`, or a shell runner" + (sysctl and f", and {sysctl}")

@@ -15,23 +15,26 @@ from splitbrain import __version__
 
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)
-"""The libraries that take part in a run. The others only show it, or took part in earlier versions."""
+"""The libraries that affect a run. The others only display it, or affected only earlier versions."""
 MANIFEST = ".splitbrain-bundle.json"
 """The file at the top of a bundle. It names the commit of the files below it."""
 KERNEL = 4
-"""The version of the simulated kernel. Raise it when a correction changes the run that a seed gives for a service."""
+"""The version of the simulated kernel. Increment it when a fix changes a service's run for the same seed."""
 
 
 class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     """The code that a run depends on.
 
-    `commits` has the git commit of Splitbrain's sources, and of those of a system from elsewhere, where they are under
-    git, with `-dirty` after it if there were uncommitted changes. `programs` has what the programs of a
-    database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
-    `files` has a hash of each of the user's own files and programs. `paths` lead from the working directory to those
-    that the test names. Older runs have neither. `host` has the properties of the real machine, for a traced run.
-    `python_path` is the variable PYTHONPATH, if the system is the user's own. The commit `project` is that of
-    the user's adapter. It only says what to check out: `files` decides whether the code has changed.
+    Attributes:
+        commits: The git commits of Splitbrain and of a third-party system, where known, with `-dirty` for uncommitted
+            changes. `project` is the commit of the user's adapter. It is only a hint for checking out the code: `files`
+            decides whether it has changed.
+        programs: The version that each external program reports.
+        kernel: The version of the simulated kernel, or 0 if it is not used.
+        files: The hash of each of the user's files and programs. Empty in older runs.
+        paths: The files that the test names, relative to the working directory. Empty in older runs.
+        host: The properties of the real machine, for a traced run.
+        python_path: The value of PYTHONPATH, for a user's own system.
     """
 
     splitbrain: str
@@ -49,7 +52,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
-    """What a run of a system of that module would depend on here and now, given its programs' versions by name."""
+    """Return the current provenance of the system in this module. `programs` maps program names to versions."""
     commits = commits_of(())
     if not system_module.startswith(f"{PACKAGE}.") and (path := _file(system_module)) and (commit := _commit(path)):
         commits["system"] = commit
@@ -64,7 +67,7 @@ def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0)
 
 
 def commits_of(project_files: Sequence[Path]) -> dict[str, str]:
-    """The commits of Splitbrain and of the user's project, as far as they are known."""
+    """Return the commits of Splitbrain and of the user's project, where known."""
     commits = {
         "splitbrain": _commit(Path(__file__).resolve()) or _installed_commit(),
         "project": next(filter(None, (_project_commit(path.resolve()) for path in project_files)), None),
@@ -73,38 +76,38 @@ def commits_of(project_files: Sequence[Path]) -> dict[str, str]:
 
 
 def recorded_version(recorded: Provenance) -> str:
-    """The version that a user must check out to replay a run."""
+    """Describe the version that a user must check out to replay a run."""
     commit = recorded.commits.get("project")
     return "the recorded version" + (f" (commit {_short(commit)})" if commit else "")
 
 
 def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
-    """Why a run of the one need not repeat in the other, in short phrases. Empty: it must."""
-    found = []
+    """List the differences that could change a replay, as short phrases. With none, the replay must match."""
+    changes = []
     if recorded.splitbrain != current.splitbrain:
-        found.append(f"splitbrain {recorded.splitbrain}, now {current.splitbrain}")
+        changes.append(f"splitbrain {recorded.splitbrain}, now {current.splitbrain}")
     if recorded.kernel != current.kernel:
-        found.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
+        changes.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
     if _minor(recorded.python) != _minor(current.python):
-        found.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
+        changes.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
     for name in sorted({*recorded.commits, *current.commits} - {"project"}):
         before, now = recorded.commits.get(name), current.commits.get(name)
         if before != now:
-            found.append(f"{name} at commit {_short(before)}, now {_short(now)}")
+            changes.append(f"{name} at commit {_short(before)}, now {_short(now)}")
         elif now and now.endswith("-dirty"):
-            found.append(f"{name} at commit {_short(now)}, which may differ")
+            changes.append(f"{name} at commit {_short(now)}, which may differ")
     for name, version in current.dependencies.items():
         if recorded.dependencies.get(name) != version:
-            found.append(f"{name} {recorded.dependencies.get(name)}, now {version}")
+            changes.append(f"{name} {recorded.dependencies.get(name)}, now {version}")
     for name, version in recorded.programs.items():
         if current.programs.get(name) != version:
-            found.append(f"{name} is {version}, now {current.programs.get(name)}")
-    return (*changed_files(recorded.files, current.files), *changed_inputs(recorded), *found)
+            changes.append(f"{name} is {version}, now {current.programs.get(name)}")
+    return (*changed_files(recorded.files, current.files), *changed_inputs(recorded), *changes)
 
 
 def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
-    """Short phrases on how the machines differ. Most such changes leave a run as it is."""
-    found = []
+    """List the differences between the two machines. Most of them do not affect a run."""
+    changes = []
     host = recorded.host
     if host and "isolation" in current.host:
         host = {"isolation": "namespaces"} | host  # Releases up to 0.8 had no other.
@@ -117,8 +120,8 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
             before, now = (
                 f"with {shorten(' '.join(sorted(only)), 60) or 'no others'}" for only in (old - new, new - old)
             )
-        found.append(f"{name} {before}, now {now}")
-    return found
+        changes.append(f"{name} {before}, now {now}")
+    return changes
 
 
 def changed_inputs(recorded: Provenance) -> list[str]:
@@ -129,7 +132,7 @@ def changed_inputs(recorded: Provenance) -> list[str]:
 
 
 def changed_files(recorded: Mapping[str, str], current: Mapping[str, str]) -> list[str]:
-    """A phrase for each of the user's files whose hash is not the recorded one."""
+    """Describe each of the user's files that has changed or is missing."""
     changed = (name for name, digest in recorded.items() if current.get(name) != digest)
     return [f"{name} {'has changed' if name in current else 'is missing'}" for name in changed]
 
@@ -152,7 +155,7 @@ def _file(module: str) -> Path | None:
 
 @cache
 def _commit(path: Path) -> str | None:
-    """The commit of a file that git keeps; None without git, or for an installed file inside somebody's repository."""
+    """Return the commit of a tracked or bundled file. An untracked file, such as an installed one, has none."""
     if manifest := _manifest_above(path):
         return msgspec.json.decode(manifest.read_bytes(), type=_Manifest).commits.get("project")
     if _git(path, "ls-files", "--error-unmatch", "--", path.name) is None:
@@ -162,7 +165,7 @@ def _commit(path: Path) -> str | None:
 
 @cache
 def _project_commit(path: Path) -> str | None:
-    """A built program is not tracked, but usually lies in the repository of its sources."""
+    """Return the enclosing repository's commit. A built program is untracked, but usually next to its sources."""
     return _commit(path) if _manifest_above(path) else _head(path)
 
 
@@ -189,10 +192,10 @@ def _head(path: Path) -> str | None:
 
 
 def _git(path: Path, *arguments: str) -> str | None:
-    """What git says, None if it fails. It writes nothing: a run must not lock the repository against its user."""
+    """Return git's output, or None if it fails. It takes no locks, so that a run cannot block the user's git."""
     command = ["git", "--no-optional-locks", "-C", str(path.parent), *arguments]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=10)
+        result = subprocess.run(command, capture_output=True, text=True, check=True, timeout=10)
     except (OSError, subprocess.SubprocessError):
         return None
-    return done.stdout.strip()
+    return result.stdout.strip()

@@ -1,4 +1,4 @@
-"""Chooses the kind of world for a test."""
+"""Selects the runtime for a test."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -25,9 +25,9 @@ KINDS: Final[Mapping[str, str]] = {
 
 
 def kind_of(system: System | None, test: Test) -> RuntimeKind:
-    """The kind of world in which the system runs, whether it is fitted or not. Without it, `test.world` decides.
+    """Return the runtime kind for a system, before or after `fit`. If `system` is None, the test alone decides.
 
-    Raises UsageError if the test names no world. The kind's `fit` refuses a system and a world that do not match.
+    Raises UsageError for an unknown mode. The kind's `fit` rejects a system that does not support the mode.
     """
     if test.world not in (*WORLDS, RUNNING):
         raise UsageError(f"unknown mode {test.world!r}: choose from {', '.join(MODES)}")
@@ -35,7 +35,7 @@ def kind_of(system: System | None, test: Test) -> RuntimeKind:
     servers = system if system is None or simulated else system.processes or system
     if test.world == RUNNING or test.probe is not None or (system and system.cluster):
         name = "running"
-    elif catalogue.is_simulated_compose_file(test.system, test.world):  # also if the file is gone
+    elif catalogue.is_simulated_compose_file(test.system, test.world):  # even if the file is gone
         name = "traced databases"
     elif servers and (servers.database is not None or test.workload in servers.adapters):
         name = "traced databases" if simulated else "databases"
@@ -48,9 +48,9 @@ def kind_of(system: System | None, test: Test) -> RuntimeKind:
 
 
 def runtime_kind_for(test: Test) -> RuntimeKind:
-    """The kind of world for a test, also for a stored one whose system is not there any more."""
+    """Return the runtime kind for a test, even a stored one whose system no longer exists."""
     system = None
-    if test.world != RUNNING:  # the file of a cluster need not be read for this
+    if test.world != RUNNING:  # A live cluster's file need not be read for this.
         with suppress(SplitbrainError):
             system = catalogue.system(test.system, test.world, test.workload, test.options)
     return kind_of(system, test)

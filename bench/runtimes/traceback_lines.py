@@ -1,4 +1,4 @@
-"""Puts the traceback of a crash into a few lines: the frames of the system's own code, and the values at the last."""
+"""Condenses a crash's traceback to the system's own frames and the variables of the innermost one."""
 
 import linecache
 import re
@@ -21,7 +21,7 @@ _MISSING: Final = object()
 
 
 def traceback_lines(error: BaseException) -> tuple[str, ...]:
-    """A line for each frame, the innermost last, then the values of the variables in its line of code."""
+    """Return one line per frame, innermost last, then the values of the variables in the innermost source line."""
     frames = own_frames(error)[-FRAMES:]
     if not frames:
         return ()
@@ -37,7 +37,7 @@ def _source(frame: FrameType, line: int) -> str:
 
 
 def _values(frame: FrameType, line: int) -> Iterator[str]:
-    """The local variables of the line and their attributes, as far as they are data. No property is called."""
+    """Format the plain-data locals and attributes that a source line mentions, without calling any property."""
     for dotted in filter(None, _NAMES.findall(_source(frame, line))):
         name, *attributes = dotted.split(".")
         value = frame.f_locals.get(name, _MISSING)
@@ -57,7 +57,7 @@ def _attribute(value: object, name: str) -> object:
 
 
 def _is_data(value: object, depth: int = 3) -> bool:
-    """Whether the value can be shown without calling code of the user."""
+    """Return whether the value can be formatted without calling user code."""
     if type(value) in (list, tuple, dict) and depth:
         assert isinstance(value, list | tuple | dict)
         parts = (*value, *value.values()) if isinstance(value, dict) else value

@@ -95,10 +95,10 @@ def parsed(line: bytes, node: str) -> Message:
     try:
         message = msgspec.json.decode(line, type=Message)
     except msgspec.DecodeError as error:
-        excerpt = line.decode(errors="backslashreplace")
-        excerpt = excerpt if len(excerpt) <= SHOWN else excerpt[:SHOWN] + "…"
+        text = line.decode(errors="backslashreplace")
+        text = text if len(text) <= SHOWN else text[:SHOWN] + "…"
         raise CrashError(
-            f"{node} wrote a line to standard output that is not a message: {excerpt} ({error}); write logs to standard "
+            f"{node} wrote a line to standard output that is not a message: {text} ({error}); write logs to standard "
             "error",
             Origin(CRASH, error="invalid output"),
         ) from None

@@ -1,4 +1,4 @@
-"""Operations as requests of Maelstrom's protocol, and its replies as their outcomes."""
+"""Translates operations into Maelstrom requests, and replies into outcomes."""
 
 from collections.abc import Callable, Iterable, Mapping
 from itertools import zip_longest
@@ -29,25 +29,32 @@ DEFINITE: Mapping[int, str] = {
     22: "precondition failed",
     30: "transaction conflict",
 }
-"""Errors that say that the operation has not happened and never will. After others nobody knows."""
+"""Error codes that guarantee that the operation never takes effect. Any other leaves its outcome unknown."""
 INDEFINITE: Mapping[int, str] = {0: "timeout", 13: "crash"}
 MISSING, MISMATCH = 20, 22
 NUMBERED = ("lin_kv", "maelstrom_kafka")
 """Workloads whose keys have names here and numbers in messages."""
 READS = frozenset({"ping", "read", "poll", "committed"})
-"""Operations that change nothing: whether they have happened does not matter."""
+"""Read-only operations. An unknown outcome can safely be recorded as a failure."""
 ALWAYS: Mapping[str, Any] = {"type": str, "in_reply_to": Any, "msg_id": Any}
 """Fields that every reply may have."""
 
 Many: TypeAlias = list[Any] | None
-"""A list. Go writes null for one that is empty."""
+"""A list or null, because Go encodes a nil slice as null."""
 Offsets: TypeAlias = dict[str, int]
 Messages: TypeAlias = dict[str, list[tuple[int, Any]] | None]
 
 
 class RequestKind(NamedTuple):
-    """One kind of operation: the request's body, the fields that the reply to it has, and what these say. `wrong` says
-    what these must not be, `odd` what is strange about them and does no harm; "" if there is nothing."""
+    """The wire format of one operation type.
+
+    Attributes:
+        request: Builds the request body.
+        fields: The required fields of the reply, with their types.
+        output: Extracts the operation's output from the reply.
+        wrong: Describes a protocol violation in the reply, or returns "".
+        odd: Describes a harmless deviation in the reply, or returns "".
+    """
 
     request: Callable[[Invocation], Body]
     fields: Mapping[str, Any] = {}
@@ -57,8 +64,7 @@ class RequestKind(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """How an operation ended. `problem` is what is wrong with the reply itself, and `odd` what does no harm although it
-    should not be there; "" if there is nothing."""
+    """A completion, with the reply's protocol violation (`problem`) or harmless deviation (`odd`), if any."""
 
     completed: Completed
     problem: str = ""
@@ -66,38 +72,40 @@ class Outcome(NamedTuple):
 
 
 def type_of(body: Body) -> str:
-    """The type of a message's body. Between themselves nodes need none."""
+    """Return a message's type, or "". Messages between nodes need not have one."""
     return str(body.get("type", ""))
 
 
 def request(workload: str, op: Invocation) -> Body:
-    """The body of the request that stands for the operation, without its number."""
+    """Return the request body for an operation, without its `msg_id`."""
     return REQUESTS[workload][op.f].request(op)
 
 
 def answer(workload: str, op: Invocation, reply: Body) -> Outcome:
-    """What a reply says of its operation."""
+    """Validate a reply and convert it to the operation's outcome."""
     if reply.get("type") == "error":
         return Outcome(_failed(workload, op, reply))
     kind = REQUESTS[workload][op.f]
-    asked = kind.request(op)["type"]
-    problem = _problem(f"{asked}_ok", kind.fields, reply) or kind.wrong(op, reply)
+    request_type = kind.request(op)["type"]
+    problem = _problem(f"{request_type}_ok", kind.fields, reply) or kind.wrong(op, reply)
     if problem:
         return Outcome(Completed(op.operation, "fail" if op.f in READS else "info", error=problem), problem)
-    further = sorted(reply.keys() - kind.fields.keys() - ALWAYS.keys())
-    odd = f"{asked}_ok has the field {further[0]}, which Maelstrom does not accept" if further else kind.odd(reply)
-    return Outcome(Completed(op.operation, "ok", kind.output(op, reply)), odd=odd)
+    extra = sorted(reply.keys() - kind.fields.keys() - ALWAYS.keys())
+    warning = (
+        f"{request_type}_ok has the field {extra[0]}, which Maelstrom does not accept" if extra else kind.odd(reply)
+    )
+    return Outcome(Completed(op.operation, "ok", kind.output(op, reply)), odd=warning)
 
 
 def _problem(type_: str, fields: Mapping[str, Any], reply: Body) -> str:
-    """What is wrong with a reply that must be of that type, and have these fields; "" if nothing is."""
+    """Describe how a reply deviates from the expected type and fields, or return ""."""
     if reply.get("type") != type_:
         return f"the answer must be of type {type_}, and has {_shown(reply.get('type'))}"
-    for name, wanted in fields.items():
+    for name, field_type in fields.items():
         if name not in reply:
             return f"{type_} has no field {name}"
         try:
-            msgspec.convert(reply[name], wanted)
+            msgspec.convert(reply[name], field_type)
         except msgspec.ValidationError as error:
             return f"{name} of {type_} is {_shown(reply[name])}: {str(error)[0].lower()}{str(error)[1:]}"
     return ""
@@ -116,29 +124,29 @@ def _failed(workload: str, op: Invocation, reply: Body) -> Completed:
         return Completed(op.operation, "ok", False)
     number = code if isinstance(code, int) else 0
     name = DEFINITE.get(number) or INDEFINITE.get(number) or "an error of its own"
-    words = f"error {code}: {name}" + (f": {text}" if (text := reply.get("text")) else "")
-    return Completed(op.operation, "fail" if number in DEFINITE or op.f in READS else "info", error=words)
+    description = f"error {code}: {name}" + (f": {text}" if (text := reply.get("text")) else "")
+    return Completed(op.operation, "fail" if number in DEFINITE or op.f in READS else "info", error=description)
 
 
 def keys_in_messages(test: Test) -> Mapping[str, Value]:
-    """The keys of a test by the texts that stand for them in messages."""
+    """Map the text of each key in messages to the test's name for it."""
     asked = (each.key for each in test.requests if each.key is not None)  # A shrunk test keeps the names of its keys.
     return {str(_number(key)): key for key in (*key_names(test), *asked)} if test.workload in NUMBERED else {}
 
 
 def _number(key: Value) -> int:
-    """The key of a register as Maelstrom has them: x, y, z, k3 are 0, 1, 2, 3."""
+    """Return Maelstrom's number for a register key: x, y, z, k3 become 0, 1, 2, 3."""
     name = str(key)
     return "xyz".index(name) if name in "xyz" else int(name[1:])
 
 
 def _log(key: Value) -> str:
-    """The key of a log: the same numbers as texts."""
+    """Return Maelstrom's name for a Kafka log, which is the key's number as a string."""
     return str(_number(key))
 
 
 def _logs(op: Invocation) -> tuple[Any, ...]:
-    """The logs that an operation asks for, each with its offset if it has one."""
+    """Return a Kafka operation's input: log keys, or (key, offset) pairs."""
     assert isinstance(op.input, tuple)
     return op.input
 
@@ -147,9 +155,9 @@ def _offsets(op: Invocation) -> dict[str, Any]:
     return {_log(key): offset for key, offset in _logs(op)}
 
 
-def _answered(logs: Iterable[Value], found: Mapping[str, Any], nothing: Any) -> Value:
-    """What an answer says of each of the logs, which is `nothing` where it leaves one out."""
-    return plain([[key, found.get(_log(key)) or nothing] for key in logs])
+def _answered(logs: Iterable[Value], by_log: Mapping[str, Any], default: Any) -> Value:
+    """Pair each requested log with its value in the reply, or with `default` if that is missing or empty."""
+    return plain([[key, by_log.get(_log(key)) or default] for key in logs])
 
 
 def _swap(op: Invocation) -> Body:
@@ -158,7 +166,7 @@ def _swap(op: Invocation) -> Body:
 
 
 def plain(given: Any) -> Value:
-    """What a program has answered, as a value of a history: an object becomes its text, with its fields in order."""
+    """Convert decoded JSON to a history value. An object becomes its JSON text, with sorted keys."""
     if isinstance(given, dict):
         return msgspec.json.encode(given, order="deterministic").decode()
     if isinstance(given, list):
@@ -167,31 +175,31 @@ def plain(given: Any) -> Value:
 
 
 def _another(op: Invocation, reply: Body) -> str:
-    """A transaction is answered with its own steps, in which only those that read say something new."""
+    """Describe the first mismatch between a transaction and its reply, or return "". Only read values may differ."""
     assert isinstance(op.input, tuple)
-    asked = [msgspec.json.decode(msgspec.json.encode(step)) for step in op.input]
-    for step, found in zip_longest(asked, reply["txn"]):
-        if step is None or found is None or step[:2] != found[:2] or (step[0] != "r" and step != found):
-            return f"txn of txn_ok has {_shown(found)} for {_shown(step)}"
+    requested = [msgspec.json.decode(msgspec.json.encode(step)) for step in op.input]
+    for step, returned in zip_longest(requested, reply["txn"]):
+        if step is None or returned is None or step[:2] != returned[:2] or (step[0] != "r" and step != returned):
+            return f"txn of txn_ok has {_shown(returned)} for {_shown(step)}"
     return ""
 
 
 def _or_nothing(step: list[Any]) -> list[Any]:
-    """A step of a transaction on registers. Go reads 0 where there is nothing, and no register is ever set to 0."""
+    """Treat a read of 0 as null. Go returns 0 for a missing register, and the workload never writes 0."""
     return ["r", step[1], None] if step[0] == "r" and step[2] == 0 else step
 
 
-def _elements(found: list[Any] | None) -> tuple[Value, ...]:
-    """The elements of a set, each of them once."""
-    return tuple({canonical(each): each for each in map(plain, found or ())}.values())
+def _elements(items: list[Any] | None) -> tuple[Value, ...]:
+    """Return the distinct elements of a set read."""
+    return tuple({canonical(each): each for each in map(plain, items or ())}.values())
 
 
 def _read_set(field: str) -> RequestKind:
-    """A read of a set, which the reply has in that field. Maelstrom lets it pass if that has an element twice."""
+    """Define a set read whose result is in `field`. As in Maelstrom, duplicate elements are not a violation."""
 
     def twice(reply: Body) -> str:
-        several = len(_elements(reply[field])) < len(reply[field] or ())
-        return f"{field} of read_ok contains a duplicate element" if several else ""
+        has_duplicates = len(_elements(reply[field])) < len(reply[field] or ())
+        return f"{field} of read_ok contains a duplicate element" if has_duplicates else ""
 
     return RequestKind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
 
@@ -252,4 +260,4 @@ REQUESTS: Mapping[str, Mapping[str, RequestKind]] = {
         ),
     },
 }
-"""By workload and f."""
+"""Keyed by workload, then by operation name (`f`)."""

@@ -26,22 +26,24 @@ from .services import Service
 from .unresponsive_nodes import Silence
 
 LATEST: Final = 12
-"""Among so many requests between nodes, whoever has made more than half of them leads. A new leader of five is known by
-its first heartbeat, after the votes that it has asked for."""
+"""A node that sent more than half of this many recent inter-node requests is considered the leader.
+
+In a five-node cluster, a new leader's vote requests and first heartbeat are enough.
+"""
 
 
 class Router:
-    """Carries messages, and tells `injector` of the moments that triggers wait for. The world sets `injector`.
+    """Routes messages, and reports trigger events to `injector`, which the runtime sets.
 
-    `setup` are the bodies of the messages that a node gets when it starts, each after the reply to the one before.
-    `slowest` is how long a message between nodes, or to a service, takes at most without a fault
-    (nanoseconds), a tenth of it at least. Clients are beside their nodes: what they see is not older than it must be.
+    `setup` returns the messages that a node receives at startup, each after it has replied to the previous one. Without
+    faults, the latency between nodes, or to a service, ranges from `slowest / 10` to `slowest` nanoseconds. Client
+    messages have no latency, so that responses are as fresh as possible.
     """
 
     injector: FaultInjector
     packet_count: PacketCount | None = None
     flood: FloodLimit | None = None
-    """In real time the processor is the limit."""
+    """None in real mode, where the CPU limits the message rate."""
 
     def __init__(
         self,
@@ -62,7 +64,7 @@ class Router:
         self.between = 0
         self.silence = Silence()
         self.spoke = -1
-        """When a node has last sent another one anything (nanoseconds)."""
+        """The time of the last message between two nodes (nanoseconds)."""
         self.trace: list[dict[str, Any]] | None = [] if trace else None
         self._asking: deque[Node] = deque(maxlen=LATEST)
         self._nodes = nodes
@@ -87,7 +89,7 @@ class Router:
     # Messages
 
     def hear(self, node: Node, lines: Sequence[bytes]) -> None:
-        """Take in what a node has written. Raises ContractError for a line that is no message."""
+        """Route the messages in a node's output. Raise ContractError for an invalid one."""
         for line in lines:
             message = parsed(line, node.name)
             for name in (message.src, message.dest):
@@ -100,18 +102,18 @@ class Router:
                 self.send(message.src, message.dest, message.body)
 
     def send(self, src: str, dst: str, body: Body) -> None:
-        """Send a message on its way, whatever becomes of it."""
-        type_, end = type_of(body), self._nodes.get(src)
-        if self.injector.armed and end is not None:
-            self.injector.fire("before_send", type_, end)
-        if self.flood is not None and end is not None:
+        """Apply the link's faults to a message, and schedule its delivery unless it is dropped or held."""
+        type_, sender = type_of(body), self._nodes.get(src)
+        if self.injector.armed and sender is not None:
+            self.injector.fire("before_send", type_, sender)
+        if self.flood is not None and sender is not None:
             self.flood.sent(src, type_, self.now)
         self.sent += 1
         self.between += src not in self.clients and dst not in self.clients
-        if end is not None and dst in self._nodes and src != dst:
+        if sender is not None and dst in self._nodes and src != dst:
             self.spoke = self.now
             if "in_reply_to" not in body:
-                self._asks(end)
+                self._asks(sender)
         if self.packet_count and self._services.keys().isdisjoint((src, dst)):
             self._count_send(self.packet_count, src, dst)
         link, key = self.links.link(src, dst), self._keys.get((src, dst, type_))
@@ -124,19 +126,19 @@ class Router:
         if isinstance(delays, str):
             self._note(delays, link, body, self.now)
             return
-        near = self.links.involve_client(src, dst) or not self._delays
-        latency = 0 if near else pick(self._delays, identity, number, self._root)
+        is_instant = self.links.involve_client(src, dst) or not self._delays
+        latency = 0 if is_instant else pick(self._delays, identity, number, self._root)
         for extra in (0, *delays[1:]):
             self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
-        if self.injector.armed and end is not None:
-            self.injector.fire("after_send", type_, end)
+        if self.injector.armed and sender is not None:
+            self.injector.fire("after_send", type_, sender)
 
     def _count_send(self, count: PacketCount, src: str, dst: str) -> None:
         if src != dst and count.hear_send(src, dst, self.now):
             self._reports.append(PacketArrived())
 
     def _asks(self, node: Node) -> None:
-        """A node asks another one. Whoever does so most leads, until somebody else does."""
+        """Count a node's request to another node, and update the inferred leader."""
         self._asking.append(node)
         if not node.leads and 2 * self._asking.count(node) > LATEST:
             for each in self._nodes.values():
@@ -164,7 +166,7 @@ class Router:
                 self._reports.append(PacketArrived())
             if node.up and link.src in self.clients:
                 self.silence.asked(dst, body.get("msg_id"), self.now)
-            if node.greeted or link.src in self._services:  # whom a node may ask before it answers `init`
+            if node.greeted or link.src in self._services:  # A node may call a service before it replies to `init`.
                 self._write(node, link.src, body)
             elif node.up:
                 node.early.append((link.src, body))
@@ -189,8 +191,8 @@ class Router:
         if self.flood is not None:
             self.flood.requested()
         self.injector.fire("invoke", op.f, client)
-        named = isinstance(op.input, str) and op.input in self._nodes
-        self.send(client.name, str(op.input) if named else next(client.servers), body)
+        names_node = isinstance(op.input, str) and op.input in self._nodes
+        self.send(client.name, str(op.input) if names_node else next(client.servers), body)
 
     def _answered(self, client: Client, src: str, body: Body) -> None:
         answered = self._answers.take(client, src, body, self.now)
@@ -214,24 +216,24 @@ class Router:
             node.ready = True
 
     def _go_on(self, node: Node, body: Body) -> None:
-        """A node has answered what set it up: go on with the next."""
+        """Handle a node's reply to a setup message, and send the next one."""
         if not node.untold:
             return
-        told, given = node.untold[0], type_of(body)
-        if given == f"{told['type']}_ok":
+        setup, reply_type = node.untold[0], type_of(body)
+        if reply_type == f"{setup['type']}_ok":
             del node.untold[0]
             self._set_up(node)
             for src, early in node.greet():
                 self._write(node, src, early)
-        elif given == "error" or body.get("in_reply_to") == told["msg_id"]:
-            raise ContractError(f"{node.name} responded to {told['type']} with {body}: expected {told['type']}_ok")
+        elif reply_type == "error" or body.get("in_reply_to") == setup["msg_id"]:
+            raise ContractError(f"{node.name} responded to {setup['type']} with {body}: expected {setup['type']}_ok")
 
     def crashed(self, node: Node, code: int | None) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
-        served = node.ready
+        was_ready = node.ready
         excuse = self.injector.exited(node.name)
         ended = "closed its standard output" if code is None else f"exited unexpectedly {ending(code)}"
-        said, origin = cause_of(node.log), origin_of_exit(code, node.log)
-        if not served:
-            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {said}", origin, node.name)
-        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}", origin=origin))
+        cause, origin = cause_of(node.log), origin_of_exit(code, node.log)
+        if not was_ready:
+            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {cause}", origin, node.name)
+        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {cause}", origin=origin))

@@ -1,4 +1,4 @@
-"""The world of programs that speak Maelstrom's protocol, as the runner drives it (bench/runtimes/actions.py)."""
+"""The base runtime for programs that speak Maelstrom's protocol. See ../actions.py for its interface."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
@@ -33,12 +33,12 @@ from .topology import TOPOLOGIES
 
 
 class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
-    """The nodes of a program and clients c0, c1, …, with all messages between them. A derived class runs the nodes.
+    """Connects a program's nodes and the clients c0, c1, … through a router. A subclass runs the nodes.
 
-    Nodes log what they write to standard error. Leftovers of killed benches are removed first.
+    Each node's standard error goes to its log. Leftovers of killed Splitbrain processes are removed first.
 
-    To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if there is no such
-    program and ContractError if it breaks the protocol.
+    Use it as a context manager, which ends all processes on exit. Raises UsageError if the program does not exist, and
+    ContractError if it violates the protocol.
     """
 
     restart = 0
@@ -55,7 +55,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     @abstractmethod
     def close(self) -> None:
-        """End all processes, and remove what was on disk. Nothing happens the second time."""
+        """End all processes and remove the workspace. This is idempotent."""
 
     @abstractmethod
     def _start(self) -> None:
@@ -63,11 +63,11 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
     @abstractmethod
     def _step(self, until: int | None) -> bool:
-        """Do what comes next, waiting up to that time at most. Returns False if nothing more comes before it."""
+        """Process the next event, waiting no later than `until`. Return False if nothing more happens before then."""
 
     @abstractmethod
     def _beginning(self) -> str:
-        """The date and time that the clocks of nodes showed at time 0."""
+        """Return the date and time on the nodes' clocks at time 0."""
 
     def _connect(self, nodes: Mapping[str, Node], timers: Time) -> None:
         """Make the clients, the services and the router."""
@@ -80,8 +80,8 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
 
         def setup(name: str) -> Sequence[Body]:
             init = {"type": "init", "node_id": name, "node_ids": list(self._names)}
-            told = {"type": "topology", "topology": {one: list(others) for one, others in topology.items()}}
-            return [init, told] if test.workload == "broadcast" else [init]
+            topology_body = {"type": "topology", "topology": {one: list(others) for one, others in topology.items()}}
+            return [init, topology_body] if test.workload == "broadcast" else [init]
 
         self._nodes = nodes
         self._answers = Answers(test.workload)
@@ -101,11 +101,11 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         )
         self._clients = tuple(router.clients.values())
 
-    def _offer(self, levers: FaultPrimitives) -> None:
-        """Make the injector of faults."""
+    def _offer(self, primitives: FaultPrimitives) -> None:
+        """Create the fault injector."""
         setting = self._setting
         self._injector = self._router.injector = FaultInjector(
-            levers,
+            primitives,
             self._reports,
             groups=setting.deployment.groups,
             clients=tuple(self._router.clients),
@@ -146,9 +146,9 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         self._healing = True
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
+        """Run until there are events to report, or until the time `until` (nanoseconds), and return those events.
 
-        Returns its reports, or [] if there are none up to `until`. Raises ContractError for what is no message.
+        Raises ContractError if a node writes an invalid message.
         """
         if self._healing and not self._reports:
             self._wait_until_ready()
@@ -159,7 +159,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return self._reports.take()
 
     def record(self) -> RuntimeRecord:
-        """The trace has the messages in the order in which they were delivered, dropped or kept back."""
+        """Return the run's record. Its trace lists messages in the order they were delivered, dropped or held."""
         asked, messages = self._answers.servers, self._router.trace or ()
         return RuntimeRecord(
             effects=self.effects,
@@ -170,22 +170,22 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         )
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
-        """When it began, how many messages there were, how many operations were ok, and how soon all knew."""
+        """Summarize the message counts, start time, success rate and propagation latency."""
         router, answers = self._router, self._answers
-        each = router.between / answers.invoked if answers.invoked else 0.0
-        everywhere = answers.everywhere.sentence if answers.everywhere else ""
+        per_op = router.between / answers.invoked if answers.invoked else 0.0
+        propagation = answers.everywhere.sentence if answers.everywhere else ""
         return (
             (
                 "messages",
-                f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} per operation",
+                f"{router.sent:,}, {router.between:,} of them between nodes: {per_op:.2f} per operation",
             ),
             ("began", f"{self._beginning()} on the nodes' clocks, shown here as 0 s"),
             ("answered", f"{answers.ok:,} of {answers.invoked:,} operations ok: {answers.available:.2%}"),
-            *((("spread", everywhere),) if everywhere else ()),
+            *((("spread", propagation),) if propagation else ()),
         )
 
     def findings(self) -> tuple[Finding, ...]:
-        """A finding if fewer operations were ok than the option `availability` asks for."""
+        """Report a violation if fewer operations succeeded than the `availability` option requires."""
         wanted = 1.0 if self._availability == "total" else float(self._availability)
         if self._answers.available >= wanted:
             return ()
@@ -193,7 +193,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
 
     def _look_for_silence(self) -> None:
-        """Partitions are moot where no node had anything to say to another one from the first of them on."""
+        """Mark all partitions as moot if no node has sent a message to another since the first one began."""
         cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
         silent = all(self._router.spoke < (cut.started or 0) for cut in cuts)
         for cut in cuts:
@@ -211,7 +211,7 @@ class MaelstromRuntime(BaseRuntime[FaultInjector], ABC):
         return (self._setting.logs or self._workspace.path) / f"{name}.log"
 
     def _wait_until_ready(self) -> None:
-        """Carry messages until all nodes are set up."""
+        """Route messages until all running nodes are set up."""
         end = self.now + self._patience
         while waiting := [node for node in self._nodes.values() if node.up and not node.ready]:
             if self.now >= end:

@@ -1,6 +1,6 @@
-"""The services that Maelstrom offers to nodes: stores of keys and a source of timestamps, as further nodes.
+"""Maelstrom's built-in services, which nodes address like other nodes: key-value stores and a timestamp oracle.
 
-Each service draws its choices from the source of randomness that it is given.
+Each service makes its random choices with the generator passed to it.
 """
 
 from collections import deque
@@ -13,19 +13,19 @@ import msgspec
 from .requests import Body, type_of
 
 REPLICAS = 2
-"""How many replicas the store has in which the last write wins."""
+"""The number of replicas in the last-write-wins store."""
 PAST = 32
-"""How many states of the sequential store are kept, the newest among them."""
+"""The number of recent states that the sequential store retains, including the newest."""
 
 
 class Service(Protocol):
-    """A service: what it answers to a request of a node."""
+    """Replies to requests from nodes."""
 
     def answer(self, src: str, body: Body) -> Body: ...
 
 
 def services(random: Mapping[str, Random]) -> dict[str, Service]:
-    """Fresh services by name; `random` has a source for each of `NAMES`."""
+    """Create the services, keyed by name. `random` has a generator for each of `NAMES`."""
     return {
         "lin-kv": Linearizable(),
         "seq-kv": Sequential(random["seq-kv"]),
@@ -38,7 +38,7 @@ NAMES = ("lin-kv", "seq-kv", "lww-kv", "lin-tso")
 
 
 class Linearizable:
-    """A store whose requests take effect one after the other."""
+    """`lin-kv`: a store that applies requests in arrival order."""
 
     def __init__(self) -> None:
         self._data: dict[str, Any] = {}
@@ -48,11 +48,11 @@ class Linearizable:
 
 
 class Sequential:
-    """A store in which everybody sees the same order of updates, some of them late.
+    """`seq-kv`: a sequentially consistent store, which is as permissive as Maelstrom's.
 
-    A request acts on any state that is kept and not older than what its client has seen before, as long as that changes
-    nothing: so do reads, failed compare-and-sets, and writes of what is there already. What would change something acts
-    on the newest state. This is as free as Maelstrom's own.
+    A request runs on a random retained state that is no older than the last one its sender saw. That result stands if
+    the state is unchanged, as with a read, a failed CAS or a write of the same value. Otherwise, the request runs on
+    the newest state instead.
     """
 
     def __init__(self, random: Random) -> None:
@@ -63,54 +63,56 @@ class Sequential:
 
     def answer(self, src: str, body: Body) -> Body:
         oldest = self._newest - len(self._states) + 1
-        at = self._random.randint(max(oldest, self._seen.get(src, 0)), self._newest)
-        state = dict(self._states[at - oldest])
+        version = self._random.randint(max(oldest, self._seen.get(src, 0)), self._newest)
+        state = dict(self._states[version - oldest])
         answer = carry_out(state, body)
-        if state != self._states[at - oldest]:
+        if state != self._states[version - oldest]:
             state = dict(self._states[-1])
             answer = carry_out(state, body)
             self._states.append(state)
-            at = self._newest = self._newest + 1
-        self._seen[src] = at
+            version = self._newest = self._newest + 1
+        self._seen[src] = version
         return answer
 
 
 class Replica(NamedTuple):
-    """One of several: the number of its next update, and each value with the number of the update that made it."""
+    """A replica's next logical timestamp, and each key's (timestamp, value)."""
 
     clock: int
     data: Mapping[str, tuple[int, Any]]
 
 
 class LastWriteWins:
-    """A store of several replicas, each of which answers by itself, and numbers its updates by itself. Before each
-    request one of them learns what another one has. So a later write may well lose."""
+    """`lww-kv`: a random replica serves each request, using its own logical clock, so a later write can lose.
+
+    Before each request, a random replica merges the state of a random replica.
+    """
 
     def __init__(self, random: Random) -> None:
         self._random = random
         self._replicas = [Replica(0, {})] * REPLICAS
 
     def answer(self, src: str, body: Body) -> Body:
-        learns, other = self._random.choices(range(REPLICAS), k=2)
-        self._replicas[learns] = _merged(self._replicas[other], self._replicas[learns])
-        at = self._random.randrange(REPLICAS)
-        clock, data = self._replicas[at]
+        target, source = self._random.choices(range(REPLICAS), k=2)
+        self._replicas[target] = _merged(self._replicas[source], self._replicas[target])
+        index = self._random.randrange(REPLICAS)
+        clock, data = self._replicas[index]
         values = {key: value for key, (_, value) in data.items()}
-        answer = carry_out(values, {**body, "create_if_not_exists": False})  # which Maelstrom's does not know here
+        answer = carry_out(values, {**body, "create_if_not_exists": False})  # Maelstrom's lww-kv lacks this option.
         if type_of(body) != "read" and answer["type"] != "error":
             key = key_of(body)
-            self._replicas[at] = Replica(clock + 1, {**data, key: (clock, values[key])})
+            self._replicas[index] = Replica(clock + 1, {**data, key: (clock, values[key])})
         return answer
 
 
 def _merged(one: Replica, other: Replica) -> Replica:
-    """What both have. Of two values that are equally old the first one's stays."""
+    """Merge two replicas. The higher timestamp wins, and `one` wins ties."""
     later = {key: entry for key, entry in other.data.items() if key not in one.data or entry[0] > one.data[key][0]}
     return Replica(max(one.clock, other.clock), {**one.data, **later})
 
 
 class Timestamps:
-    """Numbers that grow with every request."""
+    """`lin-tso`: returns strictly increasing integers."""
 
     def __init__(self) -> None:
         self._last = -1
@@ -123,12 +125,12 @@ class Timestamps:
 
 
 def carry_out(data: dict[str, Any], body: Body) -> Body:
-    """Do what the request asks for to the values by key, and give the reply. A `cas` without `from` expects null."""
+    """Apply a request to `data`, and return the reply. A `cas` without `from` expects null."""
     type_ = type_of(body)
     if type_ not in ("read", "write", "cas"):
         return unknown(body)
-    wanted = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "to")}[type_]
-    missing = [field for field in wanted if field not in body]
+    required = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "to")}[type_]
+    missing = [field for field in required if field not in body]
     if missing:
         return error(12, f"{type_} has no field {missing[0]}")
     key = key_of(body)
@@ -146,15 +148,14 @@ def carry_out(data: dict[str, Any], body: Body) -> Body:
 
 
 def key_of(body: Body) -> str:
-    """The key of a request. The number 1 and the text "1" are two of them."""
+    """Return a request's key as JSON text, so that 1 and "1" are different keys."""
     return msgspec.json.encode(body["key"]).decode()
 
 
 def unknown(body: Body) -> Body:
-    """The reply to a request that a service does not know."""
+    """Return the error reply for an unsupported request type."""
     return error(10, f"there is no request {type_of(body)!r} here")
 
 
 def error(code: int, text: str) -> Body:
-    """An error as a reply."""
     return {"type": "error", "code": code, "text": text}

@@ -8,7 +8,7 @@ Neighbours = Mapping[str, Sequence[str]]
 
 
 def grid(names: Sequence[str]) -> Neighbours:
-    """A grid that is as square as it can be."""
+    """Arrange the nodes in a grid that is as square as possible."""
     width = math.ceil(math.sqrt(len(names)))
     return _joined(
         names,
@@ -17,25 +17,25 @@ def grid(names: Sequence[str]) -> Neighbours:
 
 
 def line(names: Sequence[str]) -> Neighbours:
-    """One after the other."""
+    """Connect each node to its predecessor and successor."""
     return _joined(names, lambda one, other: other - one == 1)
 
 
 def tree(children: int, names: Sequence[str]) -> Neighbours:
-    """A tree in which each has up to so many children."""
+    """Arrange the nodes in a tree with up to `children` children per node."""
     return _joined(names, lambda one, other: (other - 1) // children == one)
 
 
 def total(names: Sequence[str]) -> Neighbours:
-    """Everybody with everybody."""
+    """Connect every pair of nodes."""
     return _joined(names, lambda one, other: True)
 
 
 def _joined(names: Sequence[str], joins: Callable[[int, int], bool]) -> Neighbours:
-    """The neighbours of each, where `joins` says of two places, the smaller one first, whether they are."""
+    """Return each node's neighbours. The nodes at indices i < j are neighbours if `joins(i, j)`."""
     return {
-        name: [other for far, other in enumerate(names) if far != at and joins(min(at, far), max(at, far))]
-        for at, name in enumerate(names)
+        name: [other for j, other in enumerate(names) if j != i and joins(min(i, j), max(i, j))]
+        for i, name in enumerate(names)
     }
 
 

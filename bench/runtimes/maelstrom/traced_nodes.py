@@ -19,7 +19,7 @@ from .router import Router
 
 
 class TracedNode(Node):
-    """A node on a machine of its own. `hear` is called with the node and each slice with output, at the slice's end."""
+    """A node on its own simulated machine. `hear` is called at the end of each time slice with output or an exit."""
 
     def __init__(
         self,
@@ -36,13 +36,13 @@ class TracedNode(Node):
         self._timers = simulation.timers
         self._hear = hear
         self._unheard: deque[Slice] = deque()
-        """The slices whose output is still to come, because the world's clock has not reached their end."""
+        """Slices whose output is withheld until virtual time reaches their end."""
 
     def write(self, line: bytes) -> None:
         self.machine.write(line)
 
     def reset(self, *, up: bool) -> None:
-        """Forget all that belongs to the process that has ended."""
+        """Discard the previous process's state, and collect its last assertions."""
         self._begin_anew(up=up)
         self._unheard.clear()
         self.assertions.end(0)
@@ -59,7 +59,7 @@ class TracedNode(Node):
 
 
 class TracedNodes:
-    """The levers `Servers`, `Clocks` and `Disks` for traced programs. The world sets `router`."""
+    """Implements the `Servers`, `Clocks` and `Disks` fault primitives. The runtime sets `router`."""
 
     router: Router
 
@@ -109,7 +109,7 @@ class TracedNodes:
     def _hear(self, node: TracedNode, done: Slice) -> None:
         self.digest.update(b"%d %d %s" % (node.machine.number, done.time, done.output))
         for line in node.lines(done.output):
-            if node.up:  # a kill may wait for one of its messages
+            if node.up:  # An earlier line may have triggered a kill.
                 self.router.hear(node, (line,))
-        if (done.closed or done.code) and node.up:  # a child may keep the output of a node that has failed
+        if (done.closed or done.code) and node.up:  # A child process may keep a failed node's output open.
             self.router.crashed(node, done.code)

@@ -1,4 +1,4 @@
-"""Finds nodes that still run but no longer answer, often because one of their threads ended with an error."""
+"""Detects nodes that still run but no longer respond, often because one of their threads has crashed."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -10,31 +10,31 @@ from splitbrain.support.units import SECOND
 from ..crash import error_in
 
 ENOUGH: Final = 2
-"""After so many requests without an answer a node is silent."""
+"""A node counts as unresponsive after this many requests without a response."""
 
 
 class Silence:
-    """Keeps the requests that a node got since one of its requests was answered last, by whomever."""
+    """Tracks the requests that each node has received since one of them last got a response, from any node."""
 
     def __init__(self) -> None:
         self._since: defaultdict[str, dict[int, int]] = defaultdict(dict)
-        """By node the numbers of the requests, with the time of each (nanoseconds)."""
+        """For each node, the arrival time (nanoseconds) of each request, by message ID."""
 
     def asked(self, node: str, number: Any, now: int) -> None:
-        """A node got a request of a client."""
+        """Record that a node received a client request."""
         self._since[node][number] = now
 
     def answered(self, number: Any) -> None:
-        """A client got an answer to the request of that number."""
+        """Record that a client received the response to this message ID."""
         for requests in self._since.values():
             if isinstance(number, int) and number in requests:
                 requests.clear()
 
     def sentences(self, logs: dict[str, Path]) -> Iterator[str]:
-        """What is to be said of each silent node, with the error that its log has."""
+        """Yield a warning for each unresponsive node, with the last error in its log."""
         for node, requests in sorted(self._since.items()):
             if len(requests) >= ENOUGH:
                 error = error_in(logs[node])
                 since = min(requests.values()) / SECOND
-                said = f": its log shows {error}" if error else ""
-                yield f"{node} responded to none of its last {len(requests)} requests, since {since:.3f} s{said}"
+                hint = f": its log shows {error}" if error else ""
+                yield f"{node} responded to none of its last {len(requests)} requests, since {since:.3f} s{hint}"

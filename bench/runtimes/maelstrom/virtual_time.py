@@ -21,7 +21,7 @@ from .traced_nodes import TracedNodes
 
 
 class VirtualTimeWorld(MaelstromRuntime):
-    """Time jumps from one event to the next, and the seed decides everything. Raises UsageError without a tracer."""
+    """A deterministic runtime in which time jumps from event to event. Raises UsageError without a tracer."""
 
     def __init__(self, setting: RuntimeConfig) -> None:
         require_tracer()
@@ -58,16 +58,16 @@ class VirtualTimeWorld(MaelstromRuntime):
         self._workspace.close()
 
     def record(self) -> RuntimeRecord:
-        """The warnings name what was not simulated. The hash is of all that the nodes have written, and when."""
-        seen, digest = super().record(), self._traced.digest.hexdigest()
-        trace = replace(seen.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
+        """Return the record, with warnings about unsimulated features and a hash of the nodes' timed output."""
+        result, digest = super().record(), self._traced.digest.hexdigest()
+        trace = replace(result.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
         trace = replace(trace, calls=self._simulation.calls, files_read=self._simulation.files_read)
-        warnings = [*seen.warnings, *self._simulation.warnings]
+        warnings = [*result.warnings, *self._simulation.warnings]
         if advice := advice_to_build(self._command):
             warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
         points = self._injector.points
-        seen = replace(seen, moments=points.moments, file_operations=points.operations)
-        return self._assertions.added_to(replace(seen, trace=trace, warnings=tuple(warnings)), self.now)
+        result = replace(result, moments=points.moments, file_operations=points.operations)
+        return self._assertions.added_to(replace(result, trace=trace, warnings=tuple(warnings)), self.now)
 
     def _start(self) -> None:
         for name in self._traced.seen:

@@ -1,1 +1,1 @@
-"""The parts that host a node in every world: its context, clock, links and disk."""
+"""The parts that host a Python node in any runtime: its context, clock and links."""

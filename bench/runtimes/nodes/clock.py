@@ -1,4 +1,4 @@
-"""Clocks: the world's, which is right, and a node's own, which may run fast or slow, and step."""
+"""The runtime's reference clock, and faulty node clocks that can drift and jump."""
 
 import threading
 import time
@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final, Protocol
 
 PER_BILLION: Final = 1_000_000_000
-"""Clocks gain parts per billion."""
+"""Clock drift is measured in parts per billion."""
 
 
 class Clock(Protocol):
@@ -19,10 +19,10 @@ class Clock(Protocol):
 
 
 class RunClock(Clock, Protocol):
-    """The clock of a run with real processes, and the bench's way to wait by it."""
+    """The clock of a run with external processes, with methods to sleep on it."""
 
     origin: int
-    """What the monotonic clock of processes shows at time 0 of the run, nanoseconds."""
+    """The processes' monotonic clock reading at time 0 of the run, in nanoseconds."""
 
     @property
     def wall(self) -> float:
@@ -31,10 +31,10 @@ class RunClock(Clock, Protocol):
 
     def sleep(self, seconds: float) -> None: ...
     def sleep_until(self, seconds: float, is_due: Callable[[], bool]) -> None:
-        """In a spawned function, sleep for so long again and again, until `is_due` says yes after a sleep."""
+        """In a spawned function, sleep for `seconds` repeatedly until `is_due()` is true after a sleep."""
 
     def spawn(self, function: Callable[[], None]) -> Callable[[], bool]:
-        """Run a function that may sleep, or call a worker, beside the main loop. Returns a test whether it runs."""
+        """Start a concurrent function that may sleep or call a worker. Return an `is_alive` callback for it."""
         ...
 
 
@@ -67,13 +67,13 @@ class MonotonicClock:
 
 
 class WrongClock:
-    """A node's clock that went wrong. It agrees with the world's at first."""
+    """A node's faulty clock. It initially agrees with the reference clock, `world`."""
 
     def __init__(self, world: Clock) -> None:
         self.step = 0
-        """How far it has stepped, nanoseconds."""
+        """The sum of its jumps, in nanoseconds."""
         self.gain = 0
-        """How much faster than the world's it runs, parts per billion."""
+        """How much faster it runs than the reference clock, in parts per billion."""
         self._world = world
         self._since = self._shown = world.now
 
@@ -84,24 +84,24 @@ class WrongClock:
 
     @property
     def monotonic(self) -> int:
-        """The time that it would show without its steps."""
+        """The clock's reading without its jumps."""
         passed = self._world.now - self._since
         return self._shown + (self.passes(passed) if self.gain else passed)
 
     def run(self, gain: int) -> None:
-        """Run faster or slower from now on. It stays as wrong as it is."""
+        """Change the drift rate from now on, preserving the accumulated offset."""
         self._shown += self.passes(self._world.now - self._since)
         self._since = self._world.now
         self.gain = gain
 
     def skip(self, time: int) -> None:
-        """Go forwards at once, and for good."""
+        """Advance the clock permanently, including its monotonic reading."""
         self._shown += time
 
     def passes(self, time: int) -> int:
-        """How much time passes by this clock while that much does in the world."""
+        """Convert a duration on the reference clock to one on this clock."""
         return time + time * self.gain // PER_BILLION
 
     def takes(self, time: int) -> int:
-        """How much time passes in the world until that much has by this clock."""
+        """Convert a duration on this clock to one on the reference clock, rounding up."""
         return -(-time * PER_BILLION // (PER_BILLION + self.gain))

@@ -1,9 +1,9 @@
 """Raises an error when a handler in the simulator uses the machine's clock, randomness or threads.
 
-While handlers run, the modules of such functions get another class, which gives the handlers' thread functions that
-raise ContractError. Other threads and the content of the modules are not affected. An inspection of the handlers' code
-finds references that were taken earlier (`from time import time`) and functions that cannot be replaced
-(`datetime.now`).
+While handlers run, modules such as `time` have their `__class__` replaced. In the handlers' thread, looking up a
+forbidden function then returns a stub that raises ContractError. Other threads and the modules' contents are
+unaffected. A bytecode scan finds references taken earlier (`from time import time`) and functions that cannot be
+replaced (`datetime.now`).
 """
 
 import datetime
@@ -40,28 +40,28 @@ _FORBIDDEN: Final[dict[types.ModuleType, dict[str, str]]] = {
     uuid: {"uuid1": _NAME, "uuid4": _NAME},
     threading: {"Thread": _LATER, "Timer": _LATER},
 }
-"""What handlers may not use, by module, with what there is instead."""
+"""The forbidden names of each module, with the alternative to suggest."""
 
 _MODULES: Final = tuple(module for module in _FORBIDDEN if type(module) is types.ModuleType)
 
 _handling: Final[set[int]] = set()
-"""The threads in which handlers run just now."""
+"""The IDs of the threads that are currently running handlers."""
 
 _holders: Final[set[object]] = set()
-"""For whom the modules are guarded: simulations, and steps of one."""
+"""The simulations and single-step guards that currently need the modules guarded."""
 
 
 class Guard:
-    """Raises ContractError for what handlers may not call, in this thread, while the context lasts."""
+    """A context in which forbidden calls from this thread raise ContractError."""
 
     def __init__(self) -> None:
         self._within = False
         self.lasting = False
-        """Whether its owner holds the modules all the time, so that each step need not."""
+        """Whether the owner has called `hold` for the whole run, so that each step can skip it."""
 
     def __enter__(self) -> None:
         thread = get_ident()
-        self._within = thread in _handling  # what runs this simulation is itself simulated
+        self._within = thread in _handling  # True if this simulation is nested in another.
         try:
             if not self.lasting:
                 hold(self)
@@ -85,24 +85,24 @@ class Guard:
 
 
 def hold(holder: object) -> None:
-    """Guard the modules until the holder releases them. A simulation that does so spares it each of its steps."""
+    """Guard the modules until `release(holder)`. Holding them for a whole run avoids the cost at each step."""
     _holders.add(holder)
     if type(time) is not _Guarded:
         _settle()
 
 
 def release(holder: object) -> None:
-    """Leave the modules as they were, once all have released them."""
+    """Drop a holder, and restore the modules if it was the last."""
     _holders.discard(holder)
     if not _holders:
         _settle()
 
 
 def _settle() -> None:
-    """Give the modules the class that they need now.
+    """Set the modules' class according to whether there are holders.
 
-    Without a lock, which would take longer than all of the rest: whoever has changed a class looks again afterwards,
-    so that the last one to do so leaves what is right.
+    A lock would cost more than the work itself. Instead, each thread checks again after changing the classes, so the
+    last one to finish leaves them correct.
     """
     while True:
         guarded = bool(_holders)
@@ -114,18 +114,18 @@ def _settle() -> None:
 
 
 class _Guarded(types.ModuleType):
-    """A module whose forbidden functions raise where handlers run."""
+    """A module whose forbidden functions raise in a thread that is running handlers."""
 
     def __getattribute__(self, name: str) -> Any:
         value = _attribute(self, name)
         if get_ident() not in _handling or name not in _FORBIDDEN[self] or _harmless(sys._getframe(1)):
             return value
-        title, way = _title(self, name), _FORBIDDEN[self][name]
+        title, advice = _title(self, name), _FORBIDDEN[self][name]
 
         def refuse(*args: Any, **kwargs: Any) -> Any:
             if get_ident() in _handling:
-                raise ContractError(f"{title} would make the run nondeterministic: {way}")
-            return value(*args, **kwargs)  # somebody kept it who is no handler
+                raise ContractError(f"{title} would make the run nondeterministic: {advice}")
+            return value(*args, **kwargs)  # The stub was saved, and is now called outside a handler.
 
         return refuse
 
@@ -134,24 +134,22 @@ _attribute: Final = types.ModuleType.__getattribute__
 
 
 def _harmless(caller: types.FrameType) -> bool:
-    """Whether who asks is a module that is just being imported, and would keep the answer, or writes a log, or is in
-    this file."""
+    """Return whether the caller is `logging`, this module, or a module being imported, which would keep the stub."""
     return caller.f_code.co_name == "<module>" or caller.f_globals.get("__name__") in ("logging", __name__)
 
 
 def check_code(node: type[Node]) -> None:
-    """Raise ContractError if a method of the node, or a function of its module that it calls, refers to something that
-    handlers may not call."""
+    """Raise ContractError if a node's method, or a same-module function that it uses, refers to a forbidden name."""
     for function, references in _functions(node):
         for value in references:
-            thread = isinstance(value, type) and issubclass(value, threading.Thread)
-            found = _NAMED.get(threading.Thread if thread else value) if isinstance(value, _CALLABLE) else None
-            if found:
-                raise ContractError(f"{function.__qualname__} calls {found[0]}, which is nondeterministic: {found[1]}")
+            is_thread = isinstance(value, type) and issubclass(value, threading.Thread)
+            entry = _NAMED.get(threading.Thread if is_thread else value) if isinstance(value, _CALLABLE) else None
+            if entry:
+                raise ContractError(f"{function.__qualname__} calls {entry[0]}, which is nondeterministic: {entry[1]}")
 
 
 def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[object]]]:
-    """The methods of a class, and the functions of the same modules that they refer to, each with its references."""
+    """Yield a class's methods and the same-module functions that they refer to, each with its references."""
     methods = [value for base in node.__mro__ if issubclass(base, Node) for value in vars(base).values()]
     waiting = [value for value in methods if isinstance(value, types.FunctionType)]
     seen: set[types.FunctionType] = set()
@@ -170,7 +168,7 @@ def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[obje
 
 
 def _references(function: types.FunctionType) -> Iterator[object]:
-    """What the names and dotted names in the code stand for, as far as they lead through modules and classes."""
+    """Yield the objects that a function's global names resolve to, following attributes of modules and classes."""
     for first, *attributes in dotted_names(function.__code__):
         value = function.__globals__.get(first)
         for attribute in attributes:
@@ -181,14 +179,14 @@ def _references(function: types.FunctionType) -> Iterator[object]:
 
 @lru_cache(4096)
 def dotted_names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
-    """The global names in some code and in the code inside it, each with the attributes that follow it."""
+    """Return the global names in code and its nested code, with their attributes, such as `("time", "sleep")`."""
     names: list[tuple[str, ...]] = []
-    within = False
+    in_chain = False
     for instruction in dis.get_instructions(code):
         if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
             names.append((instruction.argval,))
-            within = True
-        elif within := within and instruction.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            in_chain = True
+        elif in_chain := in_chain and instruction.opname in ("LOAD_ATTR", "LOAD_METHOD"):
             names[-1] += (instruction.argval,)
     inner = (name for each in code.co_consts if isinstance(each, types.CodeType) for name in dotted_names(each))
     return tuple(dict.fromkeys((*names, *inner)))
@@ -211,4 +209,4 @@ _NAMED: dict[object, tuple[str, str]] = {
     datetime.datetime.today: ("datetime.today", _CLOCK),
     datetime.date.today: ("date.today", _CLOCK),
 }
-"""What the code of a handler may not refer to: its name, and what to use instead."""
+"""Each forbidden callable, with its display name and the alternative to suggest."""

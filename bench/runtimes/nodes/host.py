@@ -1,4 +1,8 @@
-"""One node, in any world: its memory, disk, timers and unsent messages, and the `Context` that handlers get."""
+"""Hosts one node in any runtime: its memory, disk and timers, and the `Context` passed to its handlers.
+
+A handler's *outputs* are the messages, timers and completions that it requests. They are buffered until the runtime
+releases them. An *epoch* is the period from one boot of a node to the next.
+"""
 
 import pickle
 import random
@@ -44,14 +48,14 @@ class HandlerError(CrashError):
 
 
 class Fitting(partial[Node]):
-    """A maker of nodes that also changes their host."""
+    """A node factory that also configures the node's host."""
 
     def fit(self, host: "Host") -> None:
-        """Change the host before each life of its node."""
+        """Configure the host before each boot."""
 
 
 class Held(msgspec.Struct):
-    """A handler's outputs that wait: for its own sync while `waiting`, and for earlier outputs of the node."""
+    """A handler's buffered outputs. They wait for the node's earlier outputs, and for a sync while `waiting`."""
 
     waiting: bool
     outputs: Outputs
@@ -71,8 +75,7 @@ class Part:
         self.context: NodeContext = host.context(host, self)
 
     def timer(self, name: str) -> tuple[str, Handler]:
-        """What a timer is called among those of the whole node, and the method that it calls: both found for the first
-        time. ContractError if there is no such method."""
+        """Look up and cache a timer's node-wide name and its handler. Raise ContractError if it has no handler."""
         kind = type(self.instance)
         function: Handler | None = getattr(kind, f"on_timer_{name}", None)
         if function is None:
@@ -82,7 +85,7 @@ class Part:
 
 
 class Host:
-    """One node as the world sees it. `make` gives its memory afresh at every boot; `world` is the right clock."""
+    """The runtime's view of one node. `make` creates the node object at each boot; `world` is the reference clock."""
 
     __slots__ = (
         "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "context", "disk", "epoch", "held", "is_client",
@@ -96,7 +99,7 @@ class Host:
     def __init__(self, name: str, make: Callable[[], Node], seed: int, world: Clock, is_client: bool) -> None:
         self.name = name
         self.key = zlib.crc32(name.encode())
-        """Stands for the name where chance is drawn."""
+        """Identifies the node in keyed random draws."""
         self.make = make
         self.is_client = is_client
         self.clock = world
@@ -107,20 +110,20 @@ class Host:
         self.links: dict[str, Link] = {}
         self.lines: list[str] = []
         self.syncs = 0
-        """How many syncs it has begun: how long each takes is drawn by its number."""
+        """The number of syncs started, which keys the random duration of the next."""
         self.tickets = 0
-        """How many timers it has set. The number tells a timer from an older one of the same name."""
+        """The number of timers set. A ticket distinguishes a timer from an older one of the same name."""
         self.open: int | None = None
-        """The operation that it works on, if it is a client."""
+        """The ID of a client's pending operation."""
         self.let_go: Callable[[], None] = _nothing
-        """Lets what the present handler has asked for leave before its end, where a world can do that."""
+        """Releases the current handler's outputs before it returns, if the runtime supports that."""
         self.context = NodeContext
         self._seed = seed
         self.stop()
 
     @cached_property
     def random(self) -> random.Random:
-        """The node's own stream, seeded when it is first asked for."""
+        """The node's random generator, seeded on first use."""
         return stream(self._seed, "node", self.name)
 
     @property
@@ -134,37 +137,37 @@ class Host:
         return self.parts[""].instance
 
     def go_wrong(self) -> WrongClock:
-        """Its clock, which is no longer the world's."""
+        """Return the node's faulty clock, which replaces the reference clock on first use."""
         if self.wrong is None:
             self.clock = self.wrong = WrongClock(self._world)
         return self.wrong
 
     def believes(self) -> str:
-        """The role that the node says it has; only while it is up."""
+        """Return the role that the node reports. The node must be up."""
         try:
             return self.parts[""].instance.role()
         except Exception as error:
             raise ContractError(f"{self.name}: role() raised {type(error).__name__}: {error}") from error
 
     def stop(self) -> None:
-        """Lose everything that does not survive a kill. The disk is another matter."""
+        """Discard all volatile state, as a kill does. The disk is left unchanged."""
         self.blocked = True
         self.parts: dict[str, Part] = {}
         self.timers: dict[str, tuple[int, Part, Handler, tuple[Value, ...]]] = {}
         self.outputs: Outputs = []
-        """What the present handler has asked for."""
+        """The outputs of the current handler."""
         self.mark: int | None = None
-        """The point in the node's writes up to which the present handler asks for a sync, None if it asks for none."""
+        """The disk position up to which the current handler has requested a sync, or None."""
         self.last_sync = 0
-        """When the last sync ends: one that begins later ends no sooner."""
+        """The completion time of the latest sync. Syncs complete in order."""
         self.held: deque[Held] = deque()
-        """Outputs of earlier handlers that have not left yet."""
+        """Outputs of earlier handlers that have not been released yet."""
         self.backlog: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
-        """What came while the node was paused."""
+        """The events that arrived while the node was paused."""
         self.role = ""
 
     def boot(self) -> list[Part]:
-        """Begin the next epoch with fresh memory; the parts in the order in which they must be started."""
+        """Begin the next epoch with a new node object. Return its parts in start order, nested nodes first."""
         self.epoch += 1
         self.blocked = False
         if isinstance(self.make, Fitting):
@@ -191,10 +194,10 @@ class Host:
 
 
 class NodeContext:
-    """What a handler of one node, or of one nested in it, may do until the next restart.
+    """The `Context` of a node or nested node, valid until the next restart.
 
-    Messages, timers and answers are collected in the node's outputs. The world lets them go after the handler, since a
-    handler is atomic, and after its sync, if it asked for one.
+    Messages, timers and completions are buffered as outputs. Handlers are atomic, so the runtime releases the outputs
+    only after the handler has returned and any sync that it requested has finished.
     """
 
     __slots__ = ("_around", "_host", "_part", "_path", "_prefix", "epoch", "id", "storage")
@@ -211,7 +214,7 @@ class NodeContext:
 
     @property
     def now(self) -> int:
-        """What the node's clock shows."""
+        """The time on the node's clock, in nanoseconds."""
         return self._host.clock.now
 
     @property
@@ -221,17 +224,17 @@ class NodeContext:
 
     @property
     def uptime(self) -> int:
-        """What the node's clock would show without its steps."""
+        """The time on the node's clock, without its jumps."""
         wrong = self._host.wrong
         return self._host.clock.now - (0 if wrong is None else wrong.step)
 
     @property
     def random(self) -> random.Random:
-        """The node's own stream."""
+        """The node's seeded random generator."""
         return self._host.random
 
     def send(self, dst: str, msg: Message) -> None:
-        """Put a message among the handler's outputs."""
+        """Add a message to the handler's outputs."""
         host = self._host
         try:
             link = host.links[dst]
@@ -244,7 +247,7 @@ class NodeContext:
         host.outputs.append((SEND, link, msg, self._path, key))
 
     def set_timer(self, name: str, delay: int, *args: Value) -> None:
-        """Forget a timer of that name now; the new one runs from the moment at which the outputs leave."""
+        """Cancel any timer of this name now, and set a new one that starts when the outputs are released."""
         key, function = self._part.timers.get(name) or self._part.timer(name)
         if type(delay) is not int or delay < 0:
             raise ContractError(f"timer {name!r}: the delay is {delay!r}, not a number of nanoseconds (int, 0 or more)")
@@ -254,11 +257,11 @@ class NodeContext:
         host.outputs.append((SET, key, ticket, delay))
 
     def cancel_timer(self, name: str) -> None:
-        """Forget a timer, whether it runs already or waits to be set."""
+        """Cancel a timer, even one that is still among the buffered outputs."""
         self._host.timers.pop(self._prefix + name, None)
 
     def complete(self, op: Invocation, outcome: Outcome, output: Value = None, error: str | None = None) -> None:
-        """Put an answer among the handler's outputs."""
+        """Add a completion to the handler's outputs."""
         if not self._host.is_client:
             raise ContractError(f"ctx.complete is for clients; {self.id} is a server")
         if outcome not in OUTCOMES:
@@ -266,25 +269,25 @@ class NodeContext:
         if not (error is None or isinstance(error, str)):
             raise ContractError(f"the error is a {type(error).__name__}: pass a string or None")
         check_value(output, f"the output of {op.f}")
-        said = None if error is None else encodable(error)
-        self._host.outputs.append((ANSWER, op, outcome, output, said))
+        error_text = None if error is None else encodable(error)
+        self._host.outputs.append((ANSWER, op, outcome, output, error_text))
 
     def log(self, text: str) -> None:
         """Write a line to the node's log at once."""
         self._host.write(text)
 
     def let_go(self) -> bool:
-        """Let what the handler has asked for leave now. False if the node was killed by what waited for that."""
+        """Release the handler's outputs now. Return False if that triggered a fault that killed the node."""
         epoch = self._host.epoch
         self._host.let_go()
         return self._host.up and self._host.epoch == epoch
 
     def sync_only(self, keys: Collection[str]) -> None:
-        """As `storage.sync`, for these keys. The handler has asked for no other sync since it let go of something."""
+        """Sync only these keys. The handler must not have requested another sync since its last `let_go`."""
         self._host.mark = self._host.disk.mark({self._prefix + key for key in keys})
 
     def sub(self, name: str) -> Context:
-        """The context of a nested node."""
+        """Return the context of a nested node."""
         part = self._host.parts.get(self._prefix + name)
         if part is None:
             raise ContractError(f"there is no nested node {name!r}: add it to self.subnodes before start")
@@ -292,7 +295,7 @@ class NodeContext:
 
     @property
     def outer(self) -> Context:
-        """The context of the node around this nested one."""
+        """The context of this nested node's parent."""
         if not self._path:
             raise ContractError(f"{self.id} is not nested in another node")
         return self._host.parts[self._around].context
@@ -309,7 +312,7 @@ def _nothing() -> None:
 
 
 def made(name: str, make: Callable[[], Node]) -> Node:
-    """A fresh node. Raises ContractError, naming it, if that fails, or gives something else."""
+    """Construct a node. Raise ContractError if the factory fails or does not return a Node."""
     try:
         node = make()
     except Exception as error:
@@ -321,15 +324,15 @@ def made(name: str, make: Callable[[], Node]) -> Node:
 
 
 def messages_of(makers: Mapping[str, Callable[[], Node]]) -> tuple[str, ...]:
-    """The names of the classes of messages that the nodes handle, nested ones among them, in order."""
+    """Return the sorted names of the message classes that the nodes and their nested nodes handle."""
     nodes = [node for name, make in makers.items() for _, node in nested("", made(name, make))]
     return tuple(sorted({message.__name__ for node in nodes for message in functions_of(type(node))}))
 
 
 def functions_of(node: type[Node]) -> dict[type[Message], Handler]:
-    """The handlers of a class of nodes by the message class that they take.
+    """Return a node class's handlers, keyed by message class.
 
-    Raises ContractError if the class breaks the contract in a way that can be seen without running it.
+    Raises ContractError if static checks show that the class violates the node contract.
     """
     functions = _functions.get(node)
     if functions is None:
@@ -342,7 +345,7 @@ _functions: dict[type[Node], dict[type[Message], Handler]] = {}
 
 
 def nested(path: str, node: Node) -> Iterator[tuple[str, Node]]:
-    """The node and those nested in it, each with its path."""
+    """Yield the path and object of the node and of each nested node, parents first."""
     yield path, node
     for name, inner in node.subnodes.items():
         yield from nested(f"{path}/{name}" if path else name, inner)

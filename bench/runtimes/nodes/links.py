@@ -19,13 +19,13 @@ from splitbrain.systems.node import Message
 from splitbrain.systems.services.segments import Datagram, Rst, after_loss
 
 STEPS = 4095
-"""A mask: distributions have this many quantiles, and one more."""
+"""A bit mask that selects one of a distribution's 4,096 quantiles."""
 
 JITTER = 1023
 """A mask: delays differ by up to this many nanoseconds from a quantile, so that ties are rare."""
 
 DUPLICATE_AFTER = 20_000_000
-"""A duplicate sets out up to this much later than its original, nanoseconds, where the fault does not say."""
+"""The default maximum delay of a duplicate after its original, in nanoseconds."""
 
 _FRACTION = (1 << 53) - 1
 
@@ -44,20 +44,24 @@ class NetworkProfile:
 
 
 Parcel = tuple[int, Any, str, int]
-"""A message that is kept back: its place in the order of sending, itself, the nested node, and when it was sent."""
+"""A held message: (sequence number, message, path of the nested node, send time)."""
 
 place = itemgetter(3, 0)
-"""Sorts parcels as they were sent. A parcel that was released and kept again has a new number, but its old time."""
+"""The sort key for send order. A parcel that was released and held again has a new number, but its old time."""
 
 
 class Link:
-    """One direction between two nodes.
+    """A directed link between two nodes. Faults are identified by their ID, `unit`.
 
-    `cuts` are the units that drop everything on it, `rules` the message faults in force, each with its effect, which
-    counts what was done. On an `ordered` link nothing overtakes anything; `latest` is when its last message arrives.
-    A `reliable` link keeps what others would drop while they are cut; `kept` is what each unit keeps back.
-    `taps` are the units that must see each message as it is sent.
-    `affected` has the unit, class and send time of each message that a message fault has hit.
+    Attributes:
+        ordered: Whether delivery is FIFO.
+        reliable: Whether a cut holds messages instead of dropping them.
+        latest: The arrival time of the last message on an ordered link.
+        cuts: The faults that block the link, each with the `Effect` that counts affected messages.
+        rules: The active message faults, each with its `Effect`.
+        kept: The messages that each fault holds.
+        taps: The faults that must see each message as it is sent.
+        affected: The fault ID, class name and send time of each message that a message fault has hit.
     """
 
     __slots__ = (
@@ -79,30 +83,30 @@ class Link:
         self.keys: dict[type[Message], list[int]] = {}
 
     def key_of(self, message: type[Message]) -> list[int]:
-        """The key of this link's messages of a class, which is new here: their identity, and how many were sent.
+        """Register a new message class on this link, and return its key: [identity hash, number sent].
 
-        Raises ContractError if the class may not be sent at all.
+        Raises ContractError if the class is not a valid message.
         """
         key = self.keys[message] = [_identity(self.src, self.dst, message), 0]
         return key
 
     def cut(self, effect: Effect) -> None:
-        """Drop everything from now on, also what is on the wire."""
+        """Block all messages from now on, including those in flight."""
         self.cuts[effect.unit] = effect
         self.faulty = True
 
     def disturb(self, fault: Fault, effect: Effect) -> None:
-        """Lose, duplicate, delay or keep back messages from now on."""
+        """Drop, duplicate, delay or hold messages from now on."""
         self.rules[fault.unit] = (fault, effect)
         self.faulty = True
 
     def tap(self, unit: int) -> None:
-        """Show each message to this unit from now on."""
+        """Let this fault observe each message from now on."""
         self.taps.add(unit)
         self.faulty = True
 
     def mend(self, unit: int) -> list["Parcel"]:
-        """End one unit's faults on this link; those of other units stay. What it kept back, in the order of sending."""
+        """End one fault on this link. Return its held messages in send order, except any that another fault holds."""
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
         self.taps.discard(unit)
@@ -116,14 +120,14 @@ class Link:
         return [AffectedMessage(unit, self.src, self.dst, name, sent) for unit, name, sent in self.affected]
 
     def lose_unsent(self) -> None:
-        """The sender's machine has lost power. The segments that waited there for the end of a cut are gone."""
+        """Lose the TCP segments that wait at the sender for a cut to end, because its machine has lost power."""
         for unit in self.cuts.keys() & self.kept.keys():
             self.kept[unit] = [(number, after_loss(each), path, sent) for number, each, path, sent in self.kept[unit]]
             if Rst not in self.keys:
                 self.key_of(Rst)
 
     def _waits_for_earlier(self, parcel: "Parcel") -> bool:
-        """On an ordered link, keep the message back with another unit that keeps one which was not sent later."""
+        """On an ordered link, queue the message behind one sent no later that another fault holds, if any."""
         for others in self.kept.values() if self.ordered else ():
             if any(other[3] <= parcel[3] for other in others):
                 others.append(parcel)
@@ -131,7 +135,7 @@ class Link:
         return False
 
     def _held(self, parcel: "Parcel") -> bool:
-        """Keep the message back if the whole link is held."""
+        """Hold the message if a `links.hold` fault is active, and return whether it was held."""
         for unit, (fault, effect) in self.rules.items():
             if fault.family == "links.hold":
                 effect.count += 1
@@ -140,23 +144,25 @@ class Link:
         return False
 
     def in_order(self, due: int) -> int:
-        """When a message arrives that would arrive at `due`, were it not for those before it on this ordered link."""
+        """Reserve and return the first arrival time from `due` on that preserves FIFO order."""
         self.latest = max(due, self.latest + 1)
         return self.latest
 
     def drop(self, parcel: "Parcel") -> str:
-        """What becomes of a message on a link that is cut, counted by every unit that cuts it: `drop` or `hold`."""
+        """Handle a message on a cut link, and return "drop" or "hold". Every fault that cuts the link counts it."""
         for effect in self.cuts.values():
             effect.count += 1
         if not self.reliable or isinstance(parcel[1], Datagram):
             return "drop"
-        # The first unit that cuts keeps it. If another one still cuts when that ends, the message comes here again.
+        # The first cut holds it. If another cut is still active when that one ends, the message comes here again.
         self.kept.setdefault(next(iter(self.cuts)), []).append(parcel)
         return "hold"
 
     def copies(self, parcel: "Parcel", name: str, key: int, n: int, root: int) -> list[int] | str:
-        """What faults make of the n-th message of a key, of the class `name`: the extra delay of the original, and how
-        much later each further copy comes; or `drop`, or `hold` if it is kept back."""
+        """Apply the link's faults to the n-th message of a key, whose class is `name`.
+
+        Returns "drop", "hold", or a list: the original's extra delay, then each duplicate's delay after the original.
+        """
         if self.cuts:
             return self.drop(parcel)
         if self._held(parcel):
@@ -164,7 +170,7 @@ class Link:
         extra = 0
         copies = []
         for unit, (fault, effect) in self.rules.items():
-            follows = self.ordered and unit in self.kept  # nothing may overtake what the unit keeps back
+            follows = self.ordered and unit in self.kept  # Nothing may overtake the messages that this fault holds.
             if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
             effect.count += 1
@@ -191,16 +197,16 @@ def _identity(src: str, dst: str, message: type[Message]) -> int:
 
 
 def chance(*identity: int) -> float:
-    """A keyed draw from [0, 1). The hash of a tuple of integers depends on nothing else."""
+    """Return a keyed draw from [0, 1). The hash of a tuple of integers does not depend on the hash seed."""
     return (hash(identity) & _FRACTION) / (_FRACTION + 1)
 
 
 @cache
 def log_uniform(low: int, high: int) -> tuple[int, ...]:
-    """The quantiles of a log-uniform distribution, so that a draw is a lookup: integers, the same on every machine."""
+    """Tabulate a log-uniform distribution as integer quantiles, so a draw is the same lookup on every machine."""
     return tuple(int(low * (high / low) ** ((step + 0.5) / (STEPS + 1))) for step in range(STEPS + 1))
 
 
 def pick(quantiles: tuple[int, ...], *identity: int) -> int:
-    """A keyed draw from the distribution."""
+    """Return a keyed draw from the distribution."""
     return quantiles[hash(identity) & STEPS]

@@ -12,7 +12,7 @@ from splitbrain.reports.events.values import safe_repr, unavailable
 from splitbrain.reports.trace.steps import ABSENT, Change, FieldTuple
 
 DEEPEST: Final = 8
-"""How far inside of a node's attributes changes are told apart."""
+"""The maximum nesting depth at which changes in a node's attributes are detected."""
 
 _REPEATED: Final = "…"
 _SIMPLE: Final = frozenset({int, float, str, bytes, bool, type(None)})
@@ -20,9 +20,9 @@ _PLAIN: Final = (int, float, str, bytes, Enum)
 
 
 def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
-    """A copy that does not change: dicts for mappings and objects, tuples for sequences, frozensets for sets.
+    """Return a snapshot of a value: dicts for mappings and objects, tuples for sequences, frozensets for sets.
 
-    Objects whose ids are in `seen` are left out, and those that are met are added: nodes refer to each other.
+    Objects whose IDs are in `seen` are elided, and visited objects are added to it, because nodes refer to each other.
     """
     kind = type(value)
     if kind in _SIMPLE or issubclass(kind, _PLAIN):
@@ -43,7 +43,7 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
 
 
 def changed(path: tuple[object, ...], before: object, after: object, *, stored: bool = False) -> Iterator[Change]:
-    """The changes that lead from one frozen state to the other, each as deep inside as it can be said."""
+    """Yield the differences between two snapshots, each at the most specific path possible."""
     if _is_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict):

@@ -11,14 +11,14 @@ LARGEST_TEXT: Final = 20_000
 
 
 class FileHistory:
-    """`operations` has the file operation behind each key of a disk, without its line."""
+    """Replays a node's storage entries. `operations` maps each key to its file operation, without a source line."""
 
     def __init__(self) -> None:
         self.operations: dict[object, FileWrite] = {}
         self._tree = Tree()
         self._contents: defaultdict[int, bytearray] = defaultdict(bytearray)
         self._paths: dict[int, str] = {}
-        """The last path of each file, also if it has been removed."""
+        """The last path of each file, even if it has been removed."""
 
     @property
     def files(self) -> dict[str, bytes]:
@@ -32,7 +32,7 @@ class FileHistory:
         return {path: _lines_or_size(content) for path, content in self.files.items()}
 
     def read(self, disk: Mapping[str, object]) -> list[object]:
-        """Take in the new operations, and return their keys. A kill may lose some, so begin another history then."""
+        """Apply new operations and return their keys. A kill may lose operations, so use a new history after one."""
         keys = sorted(disk.keys() - self.operations.keys(), key=str)
         for key in keys:
             change = disk[str(key)]

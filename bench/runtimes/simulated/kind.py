@@ -1,4 +1,4 @@
-"""The kind of the simulated world: nodes and asyncio services in this process, in virtual time."""
+"""Describes the simulated runtime, which runs nodes and asyncio services in this process, in virtual time."""
 
 from dataclasses import replace
 from typing import Final
@@ -13,7 +13,7 @@ from .runtime import Simulation
 
 
 def _fit(system: System, test: Test) -> System:
-    """The first two planners knew none of the faults that only services have."""
+    """Disable service-only faults for the first two planner versions, which did not have them."""
     if test.rules.has_faults_of_services or not system.fault_model.sockets:
         return system
     return replace(system, fault_model=replace(system.fault_model, sockets=False))

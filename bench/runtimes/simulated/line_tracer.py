@@ -16,11 +16,11 @@ from splitbrain.reports.trace.steps import Call
 from splitbrain.support.tracebacks import file_of
 
 _ROUTINE: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
-"""Exceptions by which iterators and event loops do their ordinary work."""
+"""Exceptions that iterators and event loops use for normal control flow."""
 
 
 _LEAVING: Final = ("RETURN_VALUE", "RETURN_CONST", "YIELD_VALUE", "RESUME")
-"""The instructions at which a frame stands when it is left without an exception."""
+"""A frame that exits without an exception is at one of these instructions."""
 
 
 class Followed(NamedTuple):
@@ -44,7 +44,7 @@ class _Handler:
 
 
 class LineTracer:
-    """Follows the code in the files for which `is_own` is true. A debugger or a coverage tool rests meanwhile."""
+    """Traces the files for which `is_own` is true. Any debugger or coverage tool is suspended meanwhile."""
 
     def __init__(self, is_own: Callable[[str], bool]) -> None:
         self._is_own = cache(is_own)
@@ -52,26 +52,26 @@ class LineTracer:
         self._current: _Handler | None = None
 
     def following(self, node: str, at_line: Callable[[str], None] | None) -> AbstractContextManager[None]:
-        """Record for a node. `at_line` is given each line before it runs, and "" when the node's own code is left."""
+        """Trace a node. `at_line` receives each line before it runs, and "" when control leaves the node's code."""
         return _Tracing(self, self._handlers.setdefault(node, _Handler(at_line)))
 
     def resting(self) -> AbstractContextManager[None]:
-        """Record nothing, while the bench does its own work in the middle of a handler."""
+        """Suspend tracing while Splitbrain does its own work in the middle of a handler."""
         return nullcontext() if self._current is None else _Tracing(self, None)
 
     def has_followed(self, node: str) -> bool:
-        """Whether there is a record for the node that was not taken yet."""
+        """Return whether the node has a record that `take` has not removed yet."""
         return node in self._handlers
 
     def take(self, node: str) -> Followed:
-        """The calls and the exceptions that were recorded for the node, which are then forgotten."""
+        """Remove and return the calls and exceptions recorded for the node."""
         handler = self._handlers.pop(node, None)
         if handler is None:
             return Followed()
         calls = (
             Call(file, code, entry, depth, tuple(sorted(handler.lines.get(code) or {entry})))
             for code, (file, entry, depth) in handler.entries.items()
-            if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # no module, and no body of a class
+            if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # not a module or class body
         )
         return Followed(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
 
@@ -90,8 +90,8 @@ class LineTracer:
             kind, error = argument[:2]
             handler.last_error = ""
             if issubclass(kind, Exception) and not issubclass(kind, _ROUTINE):
-                words = f"{_in_words(error)} at {_line(frame)}"
-                handler.last_error = handler.errors.setdefault((kind, id(error)), words)
+                description = f"{_in_words(error)} at {_line(frame)}"
+                handler.last_error = handler.errors.setdefault((kind, id(error)), description)
         elif event == "return" and handler.last_error and not handler.uncaught and self._ends_task(frame):
             handler.uncaught = f"{handler.last_error}, which ends {code.co_name}"
         if handler.at_line is not None:
@@ -104,7 +104,7 @@ class LineTracer:
         return 0 if entry is None else entry[2] + 1
 
     def _ends_task(self, frame: FrameType) -> bool:
-        """Whether an exception leaves the frame, and no frame of the own code is above it."""
+        """Return whether an exception is leaving the outermost frame of the system's own code."""
         return opname[frame.f_code.co_code[frame.f_lasti]] not in _LEAVING and self._caller(frame) is None
 
     def _caller(self, frame: FrameType) -> FrameType | None:
@@ -139,6 +139,6 @@ def _line(frame: FrameType | None) -> str:
 
 
 def _in_words(error: BaseException) -> str:
-    """The class of an exception with its plain argument. Its `__str__` is the user's code, and is not called."""
-    said = error.args[0] if len(error.args) == 1 and type(error.args[0]) in (str, int) else ""
-    return type(error).__name__ + (f" ({sanitize_text(str(said), 60)})" if said != "" else "")
+    """Format an exception's class and simple argument, without calling its `__str__`, which may be user code."""
+    argument = error.args[0] if len(error.args) == 1 and type(error.args[0]) in (str, int) else ""
+    return type(error).__name__ + (f" ({sanitize_text(str(argument), 60)})" if argument != "" else "")

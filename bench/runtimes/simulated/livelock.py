@@ -1,4 +1,4 @@
-"""Notices a run that would never end, since some handler keeps it so busy that virtual time hardly passes."""
+"""Detects livelock: a handler runs so often that virtual time barely advances."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -9,24 +9,23 @@ from splitbrain.support.units import MILLISECOND
 from .records import Record
 
 STANDSTILL: Final = 100
-"""After so many chunks of the event log in a row in which somebody was too busy, time is taken to stand still."""
+"""This many consecutive overloaded chunks of the event log count as a livelock."""
 
 TIMER: Final = 50
-"""How often one timer may go off in a millisecond, on average over a chunk, apart from what clients may cause."""
+"""The base limit on one timer's firings per millisecond, averaged over a chunk. `Pace` adds to it for clients."""
 
 NODE: Final = 10
-"""How many times as many events one node may have in all."""
+"""The limit on all events of one node, as a multiple of the limit for one timer."""
 
 
 CROWD: Final = 1_000_000
-"""So many events that are yet to come end the run sooner: soon they would not fit into memory."""
+"""With this many queued events, one overloaded chunk ends the run, because memory would soon run out."""
 
 
 class Pace:
-    """Watches the event log of a run, chunk by chunk.
+    """Checks the event rate of a run, one chunk of the log at a time.
 
-    What one client asks may keep every server busy, and every server all others. So the more there are, the more events
-    may happen in a millisecond.
+    A client request may involve every server, and each server all others, so the limit grows with their numbers.
     """
 
     def __init__(self, servers: int, clients: int) -> None:
@@ -34,29 +33,31 @@ class Pace:
         self._chunks = 0
 
     def culprit(self, chunk: Sequence[Record], waiting: int) -> tuple[Record, str] | None:
-        """Once time stands still: the last event of whoever keeps the run busy, and how often there is such a one.
+        """On livelock, return the busiest handler's last event and a description of its rate. Otherwise, return None.
 
-        `waiting` is how many events are yet to come.
+        `waiting` is the number of queued events.
         """
-        passed = chunk[-1][0] - chunk[0][0]
-        enough = self._most * passed
-        if len(chunk) * MILLISECOND > enough:
+        elapsed = chunk[-1][0] - chunk[0][0]
+        limit = self._most * elapsed
+        if len(chunk) * MILLISECOND > limit:
             timers = Counter(map(_handled, (record for record in chunk if record[1] == "timer")))
             nodes = Counter(record[2] for record in chunk)
-            too_often = max(timers.values(), default=0) * MILLISECOND > enough
-            if too_often or max(nodes.values()) * MILLISECOND > NODE * enough:
+            too_often = max(timers.values(), default=0) * MILLISECOND > limit
+            if too_often or max(nodes.values()) * MILLISECOND > NODE * limit:
                 self._chunks += 1
                 if self._chunks < STANDSTILL and waiting < CROWD:
                     return None
                 [(handled, count)] = (timers if too_often else Counter(map(_handled, chunk))).most_common(1)
                 last = next(record for record in reversed(chunk) if _handled(record) == handled)
-                pace = f"{count * MILLISECOND // passed:,} times a millisecond" if passed else "with no time in between"
-                return last, pace
+                rate = (
+                    f"{count * MILLISECOND // elapsed:,} times a millisecond" if elapsed else "with no time in between"
+                )
+                return last, rate
         self._chunks = 0
         return None
 
 
 def _handled(record: Record) -> tuple[str, str, object]:
-    """What is the same for all events that the same handler of the same node has."""
+    """Return a key that identifies the node and handler of an event."""
     _, kind, node, _, subject, _ = record
     return kind, node, subject if isinstance(subject, str) else type(subject)

@@ -1,4 +1,4 @@
-"""The event log of a run: a rolling hash that two runs can be compared by, and the events themselves for people."""
+"""A run's event log: a rolling hash for comparing runs and, optionally, the events themselves."""
 
 import hashlib
 from collections.abc import Iterator, Sequence
@@ -19,9 +19,9 @@ CHUNK: Final = 1024
 
 
 class EventLog:
-    """Append-only; `pending` holds what is not hashed yet, and is flushed by its owner once it reaches CHUNK.
+    """An append-only log. The owner appends to `pending`, and calls `flush` when that reaches CHUNK events.
 
-    With `keep`, events are kept as they are. Once there are more than `most`, all of them are compressed lines.
+    With `keep`, events are retained as objects. Once there are more than `most`, all are stored as compressed lines.
     """
 
     def __init__(self, keep: bool, most: float = MOST) -> None:
@@ -33,17 +33,17 @@ class EventLog:
         self._count = 0
         self._hash = hashlib.blake2b(digest_size=16)
         self._digest = -1, ""
-        """The last result of `hexdigest`, after the number of events at that time."""
+        """The cached result of `hexdigest`: (event count, digest)."""
         self._encode = msgspec.msgpack.Encoder().encode
 
     def flush(self) -> None:
-        """Hash what is pending, and keep it if a trace was asked for."""
+        """Hash the pending events, and retain them if `keep` is set."""
         self._hash.update(self._bytes())
         self._count += len(self.pending)
         if self._keep:
             self._kept += self.pending
         self.pending.clear()
-        if self._count > self._most:  # It takes a while: whoever interrupts it finds every event once.
+        if self._count > self._most:  # Compression is slow, and an interrupt must not lose or duplicate events.
             parts = [self._kept[first : first + CHUNK] for first in range(0, len(self._kept), CHUNK)]
             self._compressed += [compressed(readable(part)) for part in parts]
             self._kept.clear()
@@ -52,7 +52,7 @@ class EventLog:
         return self._count + len(self.pending)
 
     def hexdigest(self) -> str:
-        """The hash of everything up to now."""
+        """Return the hash of all events so far."""
         if self._digest[0] != len(self):
             whole = self._hash.copy()
             whole.update(self._bytes())
@@ -61,16 +61,16 @@ class EventLog:
 
     @property
     def kept(self) -> Iterator[Record]:
-        """All events as they were; none if no trace was asked for, or if there are so many that they are compressed."""
+        """All events as objects. Empty without `keep`, or once they have been compressed."""
         return iter(()) if self._compressed else self._latest()
 
     @property
     def compressed(self) -> Sequence[bytes]:
-        """All events as parts of a gzip file of lines; none as long as they are kept as they were."""
+        """All events as parts of a gzip file. Empty while they are still retained as objects."""
         return (*self._compressed, compressed(readable(self._latest()))) if self._compressed else ()
 
     def records(self) -> Iterator[dict[str, Any]]:
-        """The events as JSON-like records; none if no trace was asked for."""
+        """Return the events as JSON-like records. There are none without `keep`."""
         return chain(chain.from_iterable(map(rows_in, self._compressed)), readable(self._latest()))
 
     def _latest(self) -> Iterator[Record]:

@@ -48,15 +48,14 @@ SYNC: Final = 2
 CALL: Final = 3
 
 AT_OUTPUTS: Final = ("before_send", "after_send", "complete")
-"""The moments at which a trigger can stop a node between two outputs of one handler."""
+"""The trigger events that can stop a node between two outputs of one handler."""
 
 
 class Loop:
-    """Handles the events of some hosts, in order. `now` is the time in nanoseconds, `reports` what happened that the
-    runner must know.
+    """Processes the hosts' events in time order. `now` is in nanoseconds; `reports` queues events for the runner.
 
-    Where native code was built, it does what happens at nearly every event (_native/binding.cpp): the same as the
-    methods of the same names here, to which it leaves the rest.
+    If the native extension (_native/binding.cpp) is built, it runs the hot paths. Its functions mirror the methods of
+    the same names here, and fall back on them for uncommon cases.
     """
 
     __slots__ = (
@@ -87,7 +86,7 @@ class Loop:
         self.context = NativeContext if self._native else NodeContext
         """The class of the contexts that handlers get."""
         self._sequence = 0
-        """The number of the last event. It orders those of one time, so that the same seed gives the same run."""
+        """The sequence number of the last event. It orders simultaneous events deterministically."""
         self._log = log
         self._pending = log.pending
         self._root = root
@@ -98,10 +97,10 @@ class Loop:
         self._watched = pickle_nodes or bool(monitors)
         self._platform = platform
         self._aims: list[Callable[[Host, object], None]] = []
-        """The functions that look at each handler of a server to aim a fault, before its outputs leave."""
+        """Hooks that inspect each server handler to time a fault, before its outputs are released."""
 
     def attach(self, faults: FaultInjector) -> None:
-        """Tell the injector of the moments that triggers wait for."""
+        """Connect the injector that receives trigger events."""
         self._faults = faults
         self._armed = faults.armed
         self._moments = faults.moments
@@ -109,11 +108,11 @@ class Loop:
         self._pace = Pace(len(self._hosts) - clients, clients)
 
     def redraw(self, root: int) -> None:
-        """Draw delays, and what faults do to messages and disks, from another source from now on."""
+        """Reseed the draws for delays, message faults and disk faults."""
         self._root = root
 
     def run(self, until: int) -> None:
-        """Handle events in order, up to a time or to the first that is to be reported."""
+        """Process events up to the time `until`, stopping early when there is something to report."""
         if self._native:
             _loop.run(self, until)
             return
@@ -165,7 +164,7 @@ class Loop:
     def _expire(self, host: Host, name: str, ticket: int) -> None:
         timer = host.timers.get(name)
         if timer is None or timer[0] != ticket:
-            return  # It was cancelled, or set anew: events stay in the heap, where they are hard to find.
+            return  # Cancelled or replaced. Stale events stay in the heap, because finding them is costly.
         if host.blocked:
             host.backlog.append((self._expire, (host, name, ticket)))
             return
@@ -195,7 +194,7 @@ class Loop:
             raise self._failed(host, function, error) from error
 
     def _settle(self, host: Host, event: object) -> None:
-        """After a handler: let its outputs go, or hold them."""
+        """Release or hold the outputs of the handler that has just run."""
         if self._native:
             _loop.settle(self, host, event)
             return
@@ -223,7 +222,7 @@ class Loop:
             self._faults.fire("role", role, host)
 
     def _emit(self, host: Host, outputs: Outputs) -> None:
-        """Send messages, set timers and answer operations."""
+        """Send messages, set timers and complete operations."""
         if self._native:
             _loop.emit(self, host, outputs)
             return
@@ -234,7 +233,7 @@ class Loop:
                 _, link, message, path, key = output
                 identity, n = key
                 key[1] = n + 1
-                # Not drawn in turn: to leave out one fault changes no delay of the messages that are still sent.
+                # A keyed draw: removing a fault does not change the delays of the remaining messages.
                 draw = hash((identity, n, root))
                 due = now + delays[draw & STEPS] + (draw >> 12 & JITTER)
                 if self.codec is not None:
@@ -255,7 +254,7 @@ class Loop:
         outputs.clear()
 
     def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
-        """Send a message on a link on which faults act, or on which none overtakes another."""
+        """Send a message on a faulty or FIFO link."""
         if link.faulty:
             parcel = (self._sequence + 1, message, path, self.now)
             extras = link.copies(parcel, _type_of(message), identity, n, self._root)
@@ -275,14 +274,13 @@ class Loop:
         self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, sent))
 
     def _hold(self, host: Host, event: object) -> None:
-        """Keep a handler's outputs until its sync is done, and until those of earlier handlers have left.
+        """Hold a handler's outputs until its sync is done and the outputs of earlier handlers have been released.
 
-        So an answer after a sync means that its data is on disk, and a kill may fall into the time between. A node's
-        outputs leave in the order of its handlers: a later handler may answer what an earlier one wrote, which no other
-        node may know before it is on disk.
+        So a response after a sync implies durable data, and a kill can occur while the sync is pending. Outputs leave
+        in handler order, because a later handler may reveal an earlier one's write, which must be durable first.
         """
         if not host.parts:
-            return  # it did not survive the handler
+            return  # The node was killed during the handler.
         mark, outputs = host.mark, host.outputs
         host.mark, host.outputs = None, []
         if mark is None and not outputs:
@@ -300,15 +298,15 @@ class Loop:
             self._fire("sync_start", event, host)
 
     def _release(self, host: Host, outputs: Outputs) -> None:
-        """Emit one by one, where a trigger may strike in between; what a paused node has not sent yet, it keeps."""
+        """Emit outputs one at a time, so that a trigger can fire between them. A paused node holds the rest."""
         for position, output in enumerate(outputs):
-            sends = output[0] == SEND
-            if sends:
+            is_send = output[0] == SEND
+            if is_send:
                 self._fire("before_send", output[2], host)
             if not host.blocked:
                 self._emit(host, [output])
                 position += 1
-                if sends:
+                if is_send:
                     self._fire("after_send", output[2], host)
             if host.blocked:
                 if host.parts and outputs[position:]:
@@ -317,7 +315,7 @@ class Loop:
         outputs.clear()
 
     def _drain(self, host: Host) -> None:
-        """Let go, in order, all held outputs that wait for nothing any more."""
+        """Release held outputs in order, up to the first that still wait for a sync."""
         held, armed = host.held, self._armed
         while held and not held[0].waiting and not host.blocked:
             outputs = held.popleft().outputs
@@ -328,7 +326,7 @@ class Loop:
 
     def _answer(self, host: Host, op: Invocation, outcome: Any, output: Any, error: str | None) -> None:
         if op.operation != host.open:
-            return None  # It was answered before, or the runner has given it up.
+            return None  # Already completed, or abandoned by the runner.
         host.open = None
         self._note("complete", host, (op.operation, outcome, output, error))
         if op.operation < 0:
@@ -339,21 +337,21 @@ class Loop:
         return None
 
     def _cut(self, sequence: int, link: Link, message: Message, path: str, sent: int) -> None:
-        """A message arrives over a link that is cut."""
+        """Drop or hold a message that arrives on a cut link."""
         fate = link.drop((sequence, message, path, sent))
         self._pending.append((self.now, fate, link.dst, link.src, message, sent))
 
     def _miss(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
-        """A message for a node that is paused waits; for one that is down, it is lost."""
+        """Queue a message for a paused node, or drop it if the node is down. The platform may then send a reset."""
         if host.parts:
             host.backlog.append((self._deliver, (host, src, message, path, sent)))
             return
         self._pending.append((self.now, "drop", host.name, src, message, sent))
-        answer = None if self._platform is None else self._platform.unheard(message)
-        if answer is not None:
+        response = None if self._platform is None else self._platform.unheard(message)
+        if response is not None:
             link = host.links[src]
-            key = link.keys.get(type(answer)) or link.key_of(type(answer))
-            self._emit(host, [(SEND, link, answer, path, key)])
+            key = link.keys.get(type(response)) or link.key_of(type(response))
+            self._emit(host, [(SEND, link, response, path, key)])
 
     def _fire(self, moment: TriggerEvent, event: object, host: Host) -> None:
         if moment in self._moments:
@@ -363,16 +361,16 @@ class Loop:
         self._pending.append((self.now, kind, host.name, None, subject, self.now))
 
     def _flush(self) -> None:
-        """Hash the events so far, and see whether time passes."""
+        """Check for livelock, and hash the pending events."""
         self._check_pace()
         self._log.flush()
 
     def _check_pace(self) -> None:
-        """Raise ContractError, naming the handler, if somebody keeps the run so busy that time hardly passes."""
-        found = self._pace.culprit(self._pending, len(self._heap))
-        if found is None:
+        """On livelock, raise a ContractError that names the busy handler."""
+        culprit = self._pace.culprit(self._pending, len(self._heap))
+        if culprit is None:
             return
-        (time, kind, node, src, subject, _), pace = found
+        (time, kind, node, src, subject, _), pace = culprit
         path, _, name = _type_of(subject).rpartition("/")
         handler = f"on_timer_{name}" if kind == "timer" else f"on_{name}"
         part = self._hosts[node].parts.get(path)
@@ -401,7 +399,7 @@ class Loop:
         return CrashError(f"{src} sent a {name} to {host.name}, but {node} has no method on_{name}", origin)
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
-        """One line for the user; the traceback goes to the node's log."""
+        """Return a one-line error for a handler's exception, and write the traceback to the node's log."""
         if is_debugger_exit(error):
             raise KeyboardInterrupt
         if isinstance(error, HandlerError):
@@ -414,7 +412,7 @@ class Loop:
 
 
 def _type_of(event: object) -> str:
-    """What a trigger calls the event: a message's class, an operation's f, a timer's name, or "start"."""
+    """Return an event's name for triggers: a message's class, an operation's `f`, a timer's name, or "start"."""
     if isinstance(event, Message):
         return type(event).__name__
     return event.f if isinstance(event, Invocation) else str(event)

@@ -11,9 +11,9 @@ from ..nodes.host import Host
 
 
 class Monitors:
-    """The monitors of a run. An invariant that is broken goes to `reports`, once.
+    """Runs the monitors, and adds each violated invariant to `reports` once.
 
-    `failed` gives the error to raise where a monitor has raised one itself.
+    `failed` wraps an exception that a monitor raises.
     """
 
     __slots__ = ("_failed", "_reports", "_watches")
@@ -28,11 +28,11 @@ class Monitors:
         self._failed = failed
         self._watches: dict[type, tuple[_Watch, ...]] = {}
         for watch in map(_Watch, monitors):
-            for wanted in watch.events:
-                self._watches[wanted] = (*self._watches.get(wanted, ()), watch)
+            for event_type in watch.events:
+                self._watches[event_type] = (*self._watches.get(event_type, ()), watch)
 
     def look(self, host: Host, event: object) -> None:
-        """Show a server that is up to all who want to see it after such an event."""
+        """Pass a running server to each monitor that subscribes to this event's type."""
         watches = self._watches.get(type(event))
         if watches is None:
             return
@@ -47,11 +47,11 @@ class Monitors:
                 self.update(watch, new, name)
 
     def update(self, watch: "_Watch", state: object, name: str) -> None:
-        """Keep what a monitor has made of its state. One whose invariant is broken sees no more."""
+        """Store a monitor's new state. If it is `Broken`, report the violation and unsubscribe the monitor."""
         watch.state = state
         if isinstance(state, Broken):
-            for wanted in watch.events:
-                self._watches[wanted] = tuple(one for one in self._watches[wanted] if one is not watch)
+            for event_type in watch.events:
+                self._watches[event_type] = tuple(one for one in self._watches[event_type] if one is not watch)
             self._reports.append(InvariantBroken(watch.name, state.sentence, name, str(state.reason or "")))
 
 
@@ -68,9 +68,9 @@ class _Watch:
 
 
 def own(initial: object) -> object:
-    """A run's own copy of the state that a monitor begins with, since the monitor may change it in place.
+    """Copy a monitor's initial state for one run, because the monitor may mutate it.
 
-    What has nothing in it stays itself, because it may be compared by identity, and so does what cannot be copied.
+    Stateless sentinels, which may be compared by identity, and objects that cannot be copied are returned as they are.
     """
     try:
         if type(initial).__eq__ is object.__eq__ and initial.__getstate__() is None:

@@ -12,7 +12,7 @@ Contents = tuple[object, ...]
 
 
 def contents(value: Any) -> Contents:
-    """The objects in a collection, the attributes of an object, the state of a source of randomness."""
+    """Return a shallow snapshot: a collection's items, an object's attributes, or a random generator's state."""
     if type(value) in (list, set):
         return tuple(value)
     if type(value) is dict:
@@ -25,7 +25,7 @@ def contents(value: Any) -> Contents:
 
 
 def same(before: Contents, now: Contents) -> bool:
-    """Whether nothing has changed. Two plain values are the same if they are equal, other objects if they are one."""
+    """Return whether two snapshots match. Plain values are compared by equality, other objects by identity."""
     return len(before) == len(now) and all(map(_one, before, now))
 
 
@@ -38,7 +38,7 @@ _PLAIN = (int, float, str, bytes, tuple)
 
 def _items(value: Any) -> Iterator[object]:
     if isinstance(value, defaultdict) and value.default_factory is not None:
-        # To read what is not there puts it there.
+        # Reading a missing key inserts the default, which does not count as a change.
         unused = value.default_factory()
         yield from (each for item in value.items() if item[1] != unused for each in item)
     elif isinstance(value, Mapping):
@@ -60,9 +60,9 @@ def _attributes(value: Any) -> Iterator[object]:
 
 @functools.cache
 def _slots(kind: type) -> tuple[str, ...]:
-    """The names of the attributes that objects of a class have outside of their `__dict__`."""
-    found = (name for base in kind.__mro__ for name, slot in vars(base).items() if type(slot) is _SLOT)
-    return tuple(found)
+    """Return the names of a class's slots, including inherited ones."""
+    names = (name for base in kind.__mro__ for name, slot in vars(base).items() if type(slot) is _SLOT)
+    return tuple(names)
 
 
 _SLOT = types.MemberDescriptorType

@@ -1,7 +1,7 @@
 """Records the state changes, messages and timers of each handler in a simulated run.
 
-This takes time and memory, so a run is observed only when it is repeated to be explained. The observer does not change
-the run, and the event log has the same hash.
+This takes time and memory, so only the rerun that explains a failure is observed. The observer does not change the run
+or the hash of its event log.
 """
 
 from collections import defaultdict
@@ -38,7 +38,7 @@ Window = tuple[float, float]
 
 
 class Observation(msgspec.Struct, frozen=True, gc=False):
-    """What a handler did, beside what the event log says."""
+    """The effects of a handler that the event log does not record."""
 
     role: str = ""
     changes: tuple[Change, ...] = ()
@@ -57,9 +57,9 @@ _WHOLE_RUN: Final = (0, inf)
 
 
 class ObservedSimulator(Simulator):
-    """A simulator that remembers what each handler did, by the position of its event in the log."""
+    """A simulator that records each handler's effects, keyed by the position of its event in the log."""
 
-    _native = False  # which would not tell of handlers
+    _native = False  # The native loop would bypass the overrides below.
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -67,7 +67,7 @@ class ObservedSimulator(Simulator):
         self._windows: Sequence[Window] = (_WHOLE_RUN,)
         """States and lines are recorded only between these times (nanoseconds), because that takes most of the time."""
         self.check: Callable[[], None] = lambda: None
-        """Is called before each event that the simulator handles, and may raise to end the run."""
+        """Called before each message delivery and timer event. It may raise to end the run."""
         self._programs = self._platform if isinstance(self._platform, Programs) else None
         self._tracer = LineTracer(is_own if self._programs is None else self._programs.is_own)
         self._known: dict[str, State] = {}
@@ -80,7 +80,7 @@ class ObservedSimulator(Simulator):
         self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
         self._logged: defaultdict[str, int] = defaultdict(int)
         self._begun: dict[str, int] = {}
-        """The positions of events whose handlers go on after they have let something go, by node."""
+        """For each node whose handler continues after `let_go`, the log position of that handler's event."""
 
     @property
     def observed(self) -> RecordedSteps:
@@ -94,11 +94,11 @@ class ObservedSimulator(Simulator):
         self._snapshots = {initial: self._snapshots[_WHOLE_RUN]}
 
     def mark(self, what: str, unit: int | None) -> None:
-        """Note the position of an action of the nemesis. An entry in the event log would change its hash."""
+        """Record the log position of a nemesis action. Adding it to the log itself would change the hash."""
         self._positions.setdefault((what, unit), len(self._log))
 
     def last_state(self, name: str) -> FinalState:
-        """What a node waits for now."""
+        """Return a node's pending timers, number of incoming messages and waiting tasks."""
         host = self._hosts[name]
         if not host.up:
             return FinalState(name, is_up=False)
@@ -111,22 +111,24 @@ class ObservedSimulator(Simulator):
         super().start(name)
 
     def kill(self, name: str, family: Family = "kill") -> None:
-        """Note what the disk has lost, too."""
+        """Kill a node, and record the writes that its disk loses."""
         host, is_watching = self._hosts[name], self._is_watching()
         disk = self._disk(host)
         operations = self._histories[name].operations | self._files[name]
         written = dict(host.disk.visible)
         super().kill(name, family)
         self._histories[name] = FileHistory()
-        left = self._disk(host)
+        disk_after = self._disk(host)
         if is_watching:
             disk = self._known[name].disk
-            self._known[name] = replace(self._known[name], disk=left)
-        kept = {key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))}
-        self._files[name] = {key: file for key, file in self._files[name].items() if key in kept}
+            self._known[name] = replace(self._known[name], disk=disk_after)
+        intact = {
+            key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))
+        }
+        self._files[name] = {key: file for key, file in self._files[name].items() if key in intact}
         self.observations[len(self._log) - 1] = Observation(
-            changes=tuple(self._write_lines[name].added_to(changed((), disk, left, stored=True))),
-            files=tuple(file for key, file in operations.items() if key not in kept),
+            changes=tuple(self._write_lines[name].added_to(changed((), disk, disk_after, stored=True))),
+            files=tuple(file for key, file in operations.items() if key not in intact),
         )
 
     def let_go(self, host: Host) -> None:
@@ -164,7 +166,7 @@ class ObservedSimulator(Simulator):
                 self._positions.setdefault(("invariant", report.monitor), position + 1)
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
-        """Note what the handler has changed up to its exception. Its messages never leave."""
+        """Record the handler's changes up to its exception. Its buffered messages are never sent."""
         position = self._begun.pop(host.name, len(self._log) - 1)
         with self._tracer.resting():
             if host.parts and self._tracer.has_followed(host.name):
@@ -217,7 +219,7 @@ class ObservedSimulator(Simulator):
         )
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
-        """The changes of memory and disk since the node's last handler."""
+        """Return the changes to memory and disk since the node's previous handler."""
         known = self._known[host.name]
         # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
         memory = known.memory if self._letting_go and self._programs else self._frozen_memory(host)
@@ -234,7 +236,7 @@ class ObservedSimulator(Simulator):
         return history.state
 
     def _new_files(self, host: Host) -> tuple[FileWrite, ...]:
-        """The file operations that a program has made since its last handler."""
+        """Return a program's file operations since its previous handler."""
         if self._programs is None:
             return ()
         history = self._histories[host.name]
@@ -286,25 +288,25 @@ class ObservedInjector(FaultInjector):
 
 
 def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
-    """The events of a run in order, each with what its handler did, and with the step that caused it."""
+    """Combine each logged event with its handler's effects and the step that caused it."""
     senders: defaultdict[tuple[int, str, str], list[int]] = defaultdict(list)
     setters: dict[tuple[str, str], int] = {}
     steps: list[Step] = []
     for position, (time, kind, node, src, subject, sent) in enumerate(records):
-        seen = observations.get(position, NOTHING)
+        observation = observations.get(position, NOTHING)
         cause = None
         if isinstance(subject, Message) and src is not None:
             sending = senders.get((id(subject), src, node), ())
-            cause = next((one for one in reversed(sending) if steps[one].time <= sent), None)
+            cause = next((index for index in reversed(sending) if steps[index].time <= sent), None)
         elif kind == "timer":
             cause = setters.get((node, str(subject)))
-        outputs = seen.outputs
+        outputs = observation.outputs
         for output in outputs:
             if output[0] == SEND:
                 senders[id(output[2]), node, output[1].dst].append(position)
             elif output[0] == SET:
                 setters[node, output[1]] = position
-        with_lines = zip(outputs, seen.output_lines, strict=True)
+        with_lines = zip(outputs, observation.output_lines, strict=True)
         steps.append(
             Step(
                 position=position,
@@ -315,17 +317,17 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
                 subject=subject,
                 sent=sent,
                 caused_by=cause,
-                role=seen.role,
-                changes=seen.changes,
+                role=observation.role,
+                changes=observation.changes,
                 sends=tuple((output[1].dst, output[2], line) for output, line in with_lines if output[0] == SEND),
-                synced=seen.synced,
-                after_sync=seen.after_sync,
-                syncs=seen.syncs,
-                calls=seen.code.calls,
-                errors=seen.code.errors,
-                uncaught=seen.code.uncaught,
-                files=seen.files,
-                logged=seen.logged,
+                synced=observation.synced,
+                after_sync=observation.after_sync,
+                syncs=observation.syncs,
+                calls=observation.code.calls,
+                errors=observation.code.errors,
+                uncaught=observation.code.uncaught,
+                files=observation.files,
+                logged=observation.logged,
             )
         )
     return tuple(steps)

@@ -1,7 +1,7 @@
-"""The fault `old-messages`: when a server sends a rare message, messages that it got long ago reach it again.
+"""The `old-messages` fault: when a server sends a rare message, messages that it received earlier arrive again.
 
-A server that has just asked for votes or promises is open to old answers. `messages.duplicate` repeats a message within
-a short delay, and so hardly ever meets that moment. Sometimes the rare message is lost, so that only old answers come.
+A server that has just requested votes or promises is vulnerable to stale responses. `messages.duplicate` uses a short
+delay, so it rarely hits that window. Sometimes the rare message is dropped, so that only stale responses arrive.
 """
 
 from collections import defaultdict
@@ -18,13 +18,13 @@ from ..nodes.host import SEND, Host
 from ..nodes.links import chance
 
 RARE = 8
-"""A class of messages is rare on a link while fewer were sent there."""
+"""A message class is rare on a link until this many have been sent there."""
 BURST = 4
-"""The number of messages of one class that are repeated together: enough for a majority of answers."""
+"""The maximum number of messages of one class to redeliver together: enough for a majority of responses."""
 WITHIN = MILLISECOND
-"""The longest delay of a repeat. Most repeats come before the first true answer."""
+"""The maximum redelivery delay. Most old messages arrive before the first real response."""
 ECHOES = 1 / 4
-"""The share of a service's datagrams that old ones follow, at the rate 1."""
+"""The probability that a service's datagram triggers a redelivery, at fault rate 1."""
 
 
 class Received(NamedTuple):
@@ -36,7 +36,7 @@ class Received(NamedTuple):
 
 
 class Repeat(NamedTuple):
-    """Old messages for the nested node at `path`, with their delays. `lost` is the output whose answer they replace."""
+    """Messages to redeliver to the nested node at `path`, with delays. `lost` is the request to drop, if any."""
 
     path: str
     messages: Sequence[tuple[Received, int]]
@@ -44,7 +44,7 @@ class Repeat(NamedTuple):
 
 
 class OldMessages:
-    """One such fault, on the links that are added to `links` as pairs of sender and receiver."""
+    """The state of one fault. It acts on the (sender, receiver) pairs in `links`."""
 
     def __init__(self, fault: Fault, effect: Effect) -> None:
         self.links: set[tuple[str, str]] = set()
@@ -53,12 +53,12 @@ class OldMessages:
         self._received: defaultdict[str, dict[type[Message], list[Received]]] = defaultdict(dict)
         self._known: set[tuple[int, str]] = set()
         self._asked: dict[tuple[str, str], type[Message]] = {}
-        """The class of the last rare message on each link, until something comes back."""
+        """The class of the last rare message on each link, until a response arrives."""
         self._answers: dict[type[Message], type[Message]] = {}
-        """For each class of rare messages, the class that came back last."""
+        """For each rare message class, the class of its latest response."""
 
     def after(self, host: Host, received: Received | None, root: int) -> Repeat | None:
-        """The messages to repeat after a handler, which took `received` or no message. A repeat causes no repeats."""
+        """Choose messages to redeliver after a handler, unless `received`, its message, was itself a redelivery."""
         if received is not None and not self._remember(host.name, received):
             return None
         for output in host.outputs:
@@ -80,27 +80,27 @@ class OldMessages:
         return True
 
     def _draw(self, host: Host, output: tuple[Any, ...], draw: Callable[..., float]) -> Repeat | None:
-        """Messages of one class: in half of the cases earlier answers to the rare message, else any."""
+        """Choose old messages of one class: half the time the rare message's response class, otherwise any."""
         classes = self._received[host.name]
         if not classes or draw(0) >= self._fault.rate:
             return None
-        answer = self._answers.get(type(output[2]))
-        kind = answer if answer in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
+        response = self._answers.get(type(output[2]))
+        kind = response if response in classes and draw(1) < 0.5 else [*classes][int(draw(2) * len(classes))]
         paths = [path for path, part in host.parts.items() if kind in part.handlers]
         if len(paths) != 1 or self._fault.type not in ("", kind.__name__):
             return None
         first = int(draw(3) * len(classes[kind]))
         old = classes[kind][first : first + BURST]
         self._effect.count += len(old)
-        loses = kind is answer and (host.name, output[1].dst) in self.links and draw(4) < 0.5
+        loses = kind is response and (host.name, output[1].dst) in self.links and draw(4) < 0.5
         delays = (int(draw(5, number) * WITHIN) for number in range(BURST))
         return Repeat(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
 
 
 class OldDatagrams:
-    """The same fault for a service. Its connections repeat nothing, and its datagrams have no classes.
+    """The same fault for a service, whose TCP connections never duplicate data and whose datagrams have no classes.
 
-    So when a server sends a datagram, an earlier one from that receiver may reach it again, most often a recent one.
+    When a server sends a datagram, an earlier one from that peer may arrive again, most often a recent one.
     """
 
     def __init__(self, fault: Fault, effect: Effect) -> None:

@@ -1,4 +1,4 @@
-"""The questions that an observer asks of a platform whose nodes are whole programs in this process."""
+"""The interface through which the observer inspects a platform whose nodes are whole in-process programs."""
 
 from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
@@ -13,21 +13,21 @@ class Programs(Protocol):
     """A `Platform` that knows the files and lines of its programs. Lines are texts such as `store.py:25`."""
 
     def report_to(self, assertions: Collector) -> None:
-        """Deliver the assertions of the next run's servers there."""
+        """Send the assertions of the next run's servers to this collector."""
         ...
 
     def is_own(self, filename: str) -> bool:
-        """Whether the file has code of the program, and of no library."""
+        """Return whether the file belongs to the program rather than to a library."""
         ...
 
     def at_line(self, node: Node, line: str) -> None:
-        """Note that the node is about to run this line. It is "" when the program's own code is left."""
+        """Record the line that the node is about to run, or "" when control leaves the program's own code."""
         ...
 
     def line_of_write(self, node: Node, key: str) -> str:
-        """The line of the file operation that a key in the node's storage stands for; "" if it was not followed."""
+        """Return the source line of the file operation stored under this key, or "" if it was not traced."""
         ...
 
     def waits(self, node: Node) -> Sequence[str]:
-        """The places at which the node's tasks wait."""
+        """Return the source locations at which the node's tasks are waiting."""
         ...

@@ -1,4 +1,4 @@
-"""Converts events to JSON-like records for people, with the name of each field of a message."""
+"""Converts events to readable JSON-like records, with named message fields."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -8,11 +8,11 @@ import msgspec
 from splitbrain.systems.node import Message
 
 Record = tuple[int, str, str, "str | None", object, int]
-"""Time (nanoseconds), kind, node, source, what was handled, and for a message the time at which it was sent."""
+"""(time in nanoseconds, kind, node, sender, subject such as a message or timer name, send time of a message)."""
 
 
 def readable(events: Iterable[Record]) -> Iterator[dict[str, Any]]:
-    """The events as JSON-like records: time, kind, src, dst, type, fields, and when it was sent."""
+    """Yield each event as a record with `time`, `kind`, `src`, `dst`, `type`, `fields` and, for messages, `sent`."""
     for time, kind, node, src, subject, sent in events:
         record: dict[str, Any] = {"time": time, "kind": kind, "src": src, "dst": node}
         if isinstance(subject, Message):

@@ -59,7 +59,7 @@ class Redelivery:
             self._sent[role].setdefault(name, {}).setdefault(sent.link, []).append(sent)
 
     def next_round(self, root: int) -> list[Sent]:
-        """At most one message of each chosen class, from a link that is cut if there is one."""
+        """Select at most one message of each chosen class, preferring links that are cut."""
         self._round += 1
         self._redelivered = []
         if not self._sent:

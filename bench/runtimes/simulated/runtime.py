@@ -1,4 +1,4 @@
-"""The simulated world, as the runner drives it (bench/runtimes/actions.py)."""
+"""The simulated runtime. See ../actions.py for its interface."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -41,7 +41,7 @@ from .steering import Steering
 
 _NEVER = 1 << 63
 _OURS = __name__.partition(".")[0]
-"""The package whose systems share nothing, which a test proves."""
+"""Bundled systems skip the shared-state check, because a test verifies that they share nothing."""
 
 _DEFAULT = NetworkProfile()
 
@@ -51,15 +51,19 @@ class _ObservedSteering(ObservedSimulator, Steering):
 
 
 class Simulation(BaseRuntime[FaultInjector]):
-    """A deployment and its clients c0, c1, …, run in virtual time from one seed.
+    """Runs a deployment and its clients c0, c1, … in virtual time from one seed.
 
-    `model` bounds the faults, unless `beyond_tolerance`; `monitors` watch the servers. `codec` sends every message
-    through bytes and back, `pickle_nodes` does the same to a node's memory after each handler: both find nodes that
-    share what they may not. `trace` keeps the events for people; they are hashed in any case. An `observed` run
-    records what each handler did, which takes several times as long. The run begins with the trace `moves`.
+    `perform` acts immediately, and `advance` lets time pass. If a handler raises or violates the node contract, both
+    raise a ContractError that names the node, handler and time.
 
-    `perform` acts at once, `advance` lets time pass. Both raise ContractError, naming node, handler and time, for
-    what a handler does or raises that it may not.
+    Args:
+        model: Limits the faults, unless `beyond_tolerance` is set.
+        monitors: The invariants to check on the servers.
+        codec: Encode and decode every message, to expose state shared between nodes.
+        pickle_nodes: Pickle and unpickle a node after each handler, for the same purpose.
+        trace: Retain the events. They are hashed either way.
+        observed: Record each handler's effects, which takes several times as long.
+        moves: A trace to follow at the start of the run.
     """
 
     restart = 0
@@ -116,7 +120,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             host.links = {
                 name: Link(host.name, name, ordered=model.fifo, reliable=model.reliable) for name in self._hosts
             }
-        levers = FaultPrimitives(
+        primitives = FaultPrimitives(
             time=simulator,
             servers=simulator,
             links=simulator,
@@ -125,7 +129,7 @@ class Simulation(BaseRuntime[FaultInjector]):
             sent=partial(_classes_sent, self._hosts),
         )
         self._injector = (ObservedInjector if observed else FaultInjector)(
-            levers,
+            primitives,
             simulator.reports,
             groups=deployment.groups,
             clients=tuple(callers),
@@ -145,7 +149,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._unseen = 0
 
     def __enter__(self) -> Self:
-        """Keep handlers from the machine's clock and randomness for a whole run: quicker than anew at each step."""
+        """Install the determinism guard for the whole run, which is faster than installing it at each step."""
         self._collections.__enter__()
         if isinstance(self._guard, Guard):
             hold(self)
@@ -170,7 +174,7 @@ class Simulation(BaseRuntime[FaultInjector]):
         return self._simulator.now
 
     def perform(self, action: Action) -> None:
-        """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        """Execute an action now. The next `advance` returns any resulting events."""
         if isinstance(action, Arm) and isinstance(action.fault.at, Trigger) and action.fault.at.moment == "writes":
             self._simulator.watch_writes()
         with self._guard:
@@ -182,9 +186,9 @@ class Simulation(BaseRuntime[FaultInjector]):
             self._injector.begin(unit)
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
+        """Run until there are events to report, and return them.
 
-        Returns its reports, or [] if there are none up to `until`, or if nothing is left to happen.
+        Returns [] on reaching the time `until` (nanoseconds), or if nothing is left to simulate.
         """
         simulator = self._simulator
         self._unseen += 1
@@ -201,18 +205,18 @@ class Simulation(BaseRuntime[FaultInjector]):
         return simulator.reports.take()
 
     def redraw(self, seed: int) -> None:
-        """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""
+        """Reseed the message delays, sync durations and the nodes' random generators."""
         self._simulator.redraw(derive(seed, "network"))
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
 
     def findings(self) -> tuple[Finding, ...]:
-        """None, because monitors report at once. Raises ContractError if one of the last messages has no encoding."""
+        """Return (), because monitors report immediately. Raise ContractError if a recent message is unencodable."""
         self.event_log_hash()
         return ()
 
     def record(self) -> RuntimeRecord:
-        """The warnings are the platform's, and one if the nodes could not follow the trace."""
+        """Return the record, with the platform's warnings and one more if the trace could not be replayed."""
         skipped = self._simulator.skipped if isinstance(self._simulator, Steering) else ()
         reason = (
             "because the nodes now send different messages or set different timers; explore again to find a new trace"
@@ -249,12 +253,12 @@ class Simulation(BaseRuntime[FaultInjector]):
 
     @property
     def nodes(self) -> dict[str, Node]:
-        """All nodes that are up, to be looked at only."""
+        """The nodes that are up. Callers must not modify them."""
         return {name: host.node for name, host in self._hosts.items() if host.parts}
 
     @property
     def events(self) -> int:
-        """How many events there were up to now."""
+        """The number of events so far."""
         return len(self._log)
 
     @property
@@ -269,32 +273,32 @@ class Simulation(BaseRuntime[FaultInjector]):
         self._simulator.check = check
 
     def last_states(self) -> tuple[FinalState, ...]:
-        """The servers of an observed run as they are now."""
+        """Return the current state of each server in an observed run."""
         assert isinstance(self._simulator, ObservedSimulator)
         with self._guard:
             return tuple(self._simulator.last_state(name) for name, host in self._hosts.items() if not host.is_client)
 
     @property
     def observed(self) -> RecordedSteps:
-        """The events of an observed run in order, with what their handlers did."""
+        """The events of an observed run in order, with their handlers' effects."""
         assert isinstance(self._simulator, ObservedSimulator)
         return self._simulator.observed
 
     def event_log_hash(self) -> str:
-        """A hash of all events up to now: equal for equal runs."""
+        """Return a hash of all events so far, which is equal for identical runs."""
         return self._log.hexdigest()
 
     def roles(self) -> dict[str, str]:
-        """What each server that is up believes to be."""
+        """Return the self-reported role of each server that is up."""
         return self._injector.roles()
 
     def sent(self, senders: Iterable[str], receivers: Sequence[str]) -> int:
-        """The number of messages that these nodes have sent to those nodes."""
+        """Count the messages sent from any of `senders` to any of `receivers`."""
         links = [self._hosts[src].links[dst] for src in senders for dst in receivers]
         return sum(count for link in links for _, count in link.keys.values())
 
     def size(self, name: str) -> int:
-        """The length of the memory and the disk of a running node, written out as text."""
+        """Estimate a running node's size as the length of the `repr` of its memory and disk."""
         host = self._hosts[name]
         memory = frozen(host.node, set(), 20) if self._platform is None else self._platform.memory(host.node)
         return len(repr((memory, host.disk.visible)))
@@ -326,11 +330,12 @@ class Simulation(BaseRuntime[FaultInjector]):
                 self._explain(error)
                 raise
             if platform is not None:
-                platform.__enter__()  # until `__exit__`: in a gap, the garbage collector would close sockets of nodes
+                # Stay entered until `__exit__`, or the garbage collector could close nodes' sockets between steps.
+                platform.__enter__()
 
 
 def _classes_sent(hosts: Mapping[str, Host]) -> Counter[str]:
-    """The number of messages so far, by the name of their class."""
+    """Count the messages sent so far, by class name."""
     sent = Counter[str]()
     for host in hosts.values():
         for link in host.links.values():

@@ -25,10 +25,10 @@ from splitbrain.systems.node import Message, Node
 from .object_contents import Contents, contents, same
 
 _FIXED: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)
-"""What cannot be changed."""
+"""Immutable types."""
 
 _HOLDERS: Final = (Node, Collection, ContextVar, random.Random, types.SimpleNamespace, Queue, local)
-"""What may hold state although its class is not the user's."""
+"""Types that may hold state even though the user did not define them."""
 
 _WRAPPERS: Final = (staticmethod, classmethod, property, functools.cached_property, functools.partial, types.MethodType)
 _WRAPPED: Final = ("__func__", "__self__", "fget", "fset", "func", "args", "keywords")
@@ -37,9 +37,9 @@ _CODE: Final = (types.FunctionType, type, _CACHED, *_WRAPPERS)
 
 
 class Shared:
-    """What some nodes can reach outside of themselves, as it is when this is made.
+    """A snapshot of the state that nodes can reach outside their own instances.
 
-    `trusted` are top-level packages whose code is not looked into.
+    The code of the top-level packages in `trusted` is not inspected.
     """
 
     def __init__(self, makers: Iterable[Callable[[], Node]], nodes: Iterable[Node], trusted: Iterable[str]) -> None:
@@ -52,10 +52,10 @@ class Shared:
         self._waiting: list[tuple[str, Any]] = [("a node's constructor", root) for root in roots]
         self._look()
         self.size = sum(len(before) for _, _, before in self._places)
-        """How many objects a check looks at."""
+        """The number of objects that `check` compares."""
 
     def check(self) -> None:
-        """Raise ContractError, naming it, if any of it has changed."""
+        """Raise a ContractError that names the shared state, if any has changed."""
         for name, cache in self._caches:
             self._waiting += [(f"the cache of {name}", result) for result in _cached(cache)]
         self._look()
@@ -67,12 +67,12 @@ class Shared:
                 )
 
     def _look(self) -> None:
-        """Note what can be changed of all that waits, and of what it leads to."""
+        """Snapshot the mutable state of all queued objects, and of everything reachable from them."""
         while self._waiting:
             name, value = self._waiting.pop()
             if isinstance(value, _FIXED) or id(value) in self._seen:
                 continue
-            self._seen[id(value)] = value  # which keeps it, so that its id stays its own
+            self._seen[id(value)] = value  # Keep it alive, so that its ID is not reused.
             if isinstance(value, types.FunctionType):
                 self._function(value)
             elif isinstance(value, type):
@@ -92,18 +92,18 @@ class Shared:
                 self._note(name, functools.partial(contents, value))
 
     def _note(self, name: str, read: Callable[[], Contents]) -> None:
-        found = read()
-        self._places.append((name, read, found))
-        self._waiting += [(name, each) for each in found]
+        snapshot = read()
+        self._places.append((name, read, snapshot))
+        self._waiting += [(name, each) for each in snapshot]
 
     def _function(self, function: types.FunctionType) -> None:
-        name, space = function.__qualname__, function.__globals__
-        if space.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):
-            self._waiting.append((name, function.__wrapped__))  # made by contextlib or functools, which have their own
+        name, namespace = function.__qualname__, function.__globals__
+        if namespace.get("__name__") in sys.stdlib_module_names and hasattr(function, "__wrapped__"):
+            self._waiting.append((name, function.__wrapped__))  # Skip the internal state of a stdlib wrapper.
             return
         if self._ours(function.__module__):
             for dotted in _names(function.__code__):
-                self._follow(space, dotted)
+                self._follow(namespace, dotted)
         defaults = (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values())
         self._waiting += [(f"a default argument of {name}", each) for each in defaults]
         if vars(function):
@@ -118,29 +118,29 @@ class Shared:
             for attribute in vars(kind):
                 self._name(f"{kind.__qualname__}.{attribute}", vars(kind), attribute)
 
-    def _follow(self, space: dict[str, Any], dotted: tuple[str, ...]) -> None:
-        """Go where a name in the code leads, through modules."""
+    def _follow(self, namespace: dict[str, Any], dotted: tuple[str, ...]) -> None:
+        """Resolve a dotted name through the user's modules, and track the first part that is not a module."""
         for part in dotted:
-            value = space.get(part)
+            value = namespace.get(part)
             if not isinstance(value, types.ModuleType):
-                if (id(space), part) not in self._seen:
-                    self._seen[id(space), part] = space
-                    self._name(f"{space.get('__name__')}.{part}", space, part)
+                if (id(namespace), part) not in self._seen:
+                    self._seen[id(namespace), part] = namespace
+                    self._name(f"{namespace.get('__name__')}.{part}", namespace, part)
                 return
             if not self._ours(value.__name__):
                 return
-            space = vars(value)
+            namespace = vars(value)
 
-    def _name(self, name: str, space: Mapping[str, Any], key: str) -> None:
-        """Note what the key stands for, which may be replaced, unless it is code or Python's own."""
-        value = space.get(key)
+    def _name(self, name: str, namespace: Mapping[str, Any], key: str) -> None:
+        """Track a variable, which a node could rebind. Code is scanned instead; dunders and builtins are skipped."""
+        value = namespace.get(key)
         if isinstance(value, _CODE):
             self._waiting.append((name, value))
-        elif not key.startswith("__") and (key in space or not hasattr(builtins, key)):
-            self._note(name, lambda: (space.get(key),))
+        elif not key.startswith("__") and (key in namespace or not hasattr(builtins, key)):
+            self._note(name, lambda: (namespace.get(key),))
 
     def _ours(self, module: str | None) -> bool:
-        """Whether a module is the users': code that is neither Python's nor a library's."""
+        """Return whether a module is user code, rather than the standard library or an installed package."""
         package = str(module).partition(".")[0]
         if package not in self._packages:
             path = str(getattr(sys.modules.get(package), "__file__", None))
@@ -161,7 +161,7 @@ def _in_cell(cell: types.CellType) -> Contents:
 
 
 def _cached(function: Any) -> Iterator[object]:
-    """What a function has cached. Only the collector of garbage is told of it: of the results, then of the cache."""
+    """Yield a function's cached results. Only `gc.get_referents` exposes them: LRU entries, then the cache dict."""
     parts = [part for part in gc.get_referents(function) if part is not vars(function)]
     last = max(index for index, part in enumerate(parts) if type(part) is dict)
     keys = {id(key) for key in parts[last]}
@@ -171,8 +171,8 @@ def _cached(function: Any) -> Iterator[object]:
 
 @functools.cache
 def _names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
-    """The names in some code that are no local ones, with what is asked of them: `TABLE`, `config.TABLE`."""
-    found: set[tuple[str, ...]] = set()
+    """Return the global names in code, with their attribute chains: `TABLE`, `config.TABLE`."""
+    names: set[tuple[str, ...]] = set()
     dotted: tuple[str, ...] = ()
     for instruction in dis.get_instructions(code):
         if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME", "STORE_GLOBAL"):
@@ -182,8 +182,8 @@ def _names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
         else:
             dotted = ()
         if dotted:
-            found.add(dotted)
+            names.add(dotted)
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            found.update(_names(constant))
-    return tuple(sorted(found))
+            names.update(_names(constant))
+    return tuple(sorted(names))

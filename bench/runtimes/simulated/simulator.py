@@ -23,15 +23,15 @@ from .redelivery import Redelivery, Sent
 from .write_watch import Writes, WriteWatch
 
 POWER_FAILURES = 3 / 4
-"""The share of the kills of a service that take its machine too. After the others the kernel goes on sending."""
+"""The fraction of a service's kills that also stop its machine. Otherwise, its kernel still sends buffered data."""
 _UNSENT = -2
-"""Tells this draw from the draws of what the disk loses."""
+"""The key that separates the power failure draw from the draws for lost writes."""
 
 
 class Simulator(Loop):
-    """Nodes in virtual time, which take operations and faults between two events.
+    """Applies operations and faults to simulated nodes between events.
 
-    It is the levers `Time`, `Servers`, `Links` and `Clocks` (nemesis/injection/primitives.py).
+    It implements the fault primitives `Time`, `Servers`, `Links` and `Clocks` (nemesis/injection/primitives.py).
     """
 
     loses_unsent = False
@@ -47,14 +47,14 @@ class Simulator(Loop):
         self._redeliveries: dict[int, Redelivery] = {}
 
     def watch_writes(self) -> None:
-        """Report the moment `writes` from now on."""
+        """Enable the `writes` trigger event."""
         if self._write_watch is None:
             describe = kind_of_write if self._platform is None else self._platform.kind_of_write
             self._write_watch = WriteWatch(self._hosts.values(), describe)
             self._aims.append(self._aim_at_writes)
 
     def listen(self, count: PacketCount) -> None:
-        """Tell the count of each message between servers from now on, and of what its handler sends."""
+        """Report each message between servers to `count` from now on, with the messages that its handler sends."""
         count.servers = self.seen
         self._aims.append(partial(self._count_message, count))
 
@@ -63,7 +63,7 @@ class Simulator(Loop):
         return {name: host for name, host in self._hosts.items() if not host.is_client}
 
     def standstill(self) -> AbstractContextManager[None]:
-        """Do nothing: between two events all nodes stand still."""
+        """Do nothing, because no node runs between two events."""
         return nullcontext()
 
     def invoke(self, host: Host, op: Invocation) -> None:
@@ -92,9 +92,10 @@ class Simulator(Loop):
         self._heappush(self._heap, (self.now + delay, self._sequence, CALL, function, arguments))
 
     def kill(self, name: str, family: Family = "kill") -> None:
-        """Take a node's memory, timers and held outputs, and of its unsynced writes none or all after some point.
+        """Discard a node's memory, timers and held outputs, and a possibly empty suffix of its unsynced writes.
 
-        Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part.
+        Disk faults instead wipe the disk, or keep an arbitrary subset of the unsynced writes, possibly tearing the
+        last.
         """
         host = self._hosts[name]
         unsynced = host.disk.unsynced
@@ -106,22 +107,22 @@ class Simulator(Loop):
         self._note("kill", host, unsynced)
 
     def drift(self, name: str, gain: int) -> None:
-        """Have a node's clock run faster than time, by parts per billion, from now on; its timers run on it."""
+        """Make a node's clock run fast by `gain` parts per billion, and reschedule its timers accordingly."""
         host = self._hosts[name]
         clock = host.go_wrong()
         others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
-        mine = [event for event in self._heap if event[3] is host and event[2] == TIMER]
-        left = [clock.passes(event[0] - self.now) for event in mine]
+        timers = [event for event in self._heap if event[3] is host and event[2] == TIMER]
+        remaining = [clock.passes(event[0] - self.now) for event in timers]
         clock.run(gain)
         self._heap.clear()
         for event in others:
             self._heappush(self._heap, event)
-        for event, time in zip(mine, left, strict=True):
+        for event, time in zip(timers, remaining, strict=True):
             self._heappush(self._heap, (self.now + clock.takes(time), *event[1:]))
         self._note("clock", host, gain)
 
     def jump(self, name: str, step: int) -> None:
-        """Have a node's clock step; its timers do not notice."""
+        """Make a node's clock jump. Its timers are unaffected."""
         host = self._hosts[name]
         host.go_wrong().step += step
         self._note("clock", host, step)
@@ -143,7 +144,7 @@ class Simulator(Loop):
         self._old[fault.unit].links.add((src, dst))
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """Send what the unit kept back on its way. A link that was held releases one message after the other."""
+        """End a fault on a link, and send the messages that it held. After `links.hold`, they arrive in order."""
         if self._old.pop(unit, None) and not self._old:
             self._aims.remove(self._repeat_old)
         if redelivery := self._redeliveries.pop(unit, None):
@@ -164,14 +165,14 @@ class Simulator(Loop):
             self._push(link, message, path, due, sent)
 
     def discard(self, host: Host) -> None:
-        """Throw a client away, with what it stored, and start a fresh one."""
+        """Replace a client with a new one that has an empty disk."""
         self._stop(host, "kill")
         host.disk = Disk()
         host.open = None
         self.start(host.name)
 
     def let_go(self, host: Host) -> None:
-        """Deal with what the present handler has asked for so far, as if it had ended here."""
+        """Process the current handler's outputs so far, as if it had returned."""
         self._letting_go = True
         try:
             self._settle(host, "write")
@@ -179,13 +180,13 @@ class Simulator(Loop):
             self._letting_go = False
 
     def pause(self, name: str) -> None:
-        """Stop a node; what comes for it waits."""
+        """Pause a node. Its messages and timers queue up."""
         host = self._hosts[name]
         host.blocked = True
         self._note("pause", host, None)
 
     def resume(self, name: str) -> None:
-        """Let a node go on with what it was about to send, and then with what came meanwhile, in order."""
+        """Resume a node: release its held outputs, then process its queued events in order."""
         host = self._hosts[name]
         host.blocked = False
         self._note("resume", host, None)
@@ -198,7 +199,7 @@ class Simulator(Loop):
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
 
     def _call_back(self, link: Link, kept: list[Parcel]) -> None:
-        """Add the messages on the wire to the kept ones, if they were sent after one of these and would overtake it."""
+        """Move in-flight messages into `kept` if they were sent after a held message and would overtake it."""
         first, events = min(map(place, kept)), [*self._heap]
         self._heap.clear()
         for event in events:
@@ -215,7 +216,7 @@ class Simulator(Loop):
             host.disk = after_kill(host.disk, family, draw)
 
     def _aim_at_writes(self, host: Host, event: object) -> None:
-        """Let a kill fall between two writes of a handler. A service's handler goes on after each of its syncs."""
+        """Let a kill occur between two writes of a handler. A service's handler continues after each of its syncs."""
         if self._write_watch is None or self._letting_go:
             return
         writes = self._write_watch.written(host)
@@ -279,18 +280,18 @@ class Simulator(Loop):
         super()._send_along(link, message, path, identity, n, due)
 
     def _stop(self, host: Host, family: Family) -> None:
-        """Take a node's memory. If it was a program, its machine says so to those who have asked it."""
+        """Discard a node's volatile state. For a program, also send the packets that close its connections."""
         if self._platform is None or not host.up:
             host.stop()
             return
         host.outputs = []
         self._platform.killed(host.node, host.parts[""].context, family)
-        last, unheard = host.outputs, host.backlog
+        final_outputs, backlog = host.outputs, host.backlog
         host.stop()
-        for method, arguments in unheard:
+        for method, arguments in backlog:
             if method == self._deliver:
                 self._miss(*arguments)
-        self._emit(host, last)  # after the resets for unread data, or the peer would see a clean end of file
+        self._emit(host, final_outputs)  # after the resets for unread data, or the peer would see a clean end of file
 
 
 @dataclass(frozen=True)

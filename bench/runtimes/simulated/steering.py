@@ -38,7 +38,7 @@ class Envelope(Struct, eq=False):
 
 
 class SteeredClock:
-    """The clock of all nodes. `read` records that a handler has looked at it."""
+    """The clock shared by all nodes. `read` records whether a handler has read it."""
 
     shows = 0
     read = False
@@ -50,7 +50,7 @@ class SteeredClock:
 
 
 class Draws(random.Random):
-    """`ctx.random` with given results. After these, `choose(n)` gives a number below n. `taken` records (result, n)."""
+    """A scripted `ctx.random`. It returns `given`, then `choose(n)` in [0, n). `taken` records each (result, n)."""
 
     def __init__(self) -> None:
         super().__init__(0)
@@ -77,9 +77,9 @@ class Draws(random.Random):
 
 
 class Steering(Simulator):
-    """Keeps messages and timers until a move selects them. A sync finishes with its handler, unless the move stalls.
+    """Holds messages and timers until a move selects them. A sync finishes with its handler, unless the move stalls.
 
-    `sent` has all messages in the order of sending, `skipped` the steps of a trace that could not be taken.
+    `sent` lists all messages in send order. `skipped` lists the steps of a trace that could not be replayed.
     """
 
     _native = False
@@ -101,12 +101,12 @@ class Steering(Simulator):
         self._steered = True
 
     def take_over(self) -> None:
-        """Control the clocks and the randomness of all nodes, which have started."""
+        """Take control of the clocks and random generators. The nodes must have started."""
         for host in self._hosts.values():
             host.clock, host.random = self.clock, self.draws
 
     def follow(self, moves: Sequence[Move]) -> None:
-        """Take the moves at their times, then go on as an ordinary simulator. The runner invokes and restarts."""
+        """Schedule the moves, followed by ordinary simulation. The runner performs invocations and restarts."""
         self.take_over()
         *due, end = times(moves)
         for time, move in zip(due, moves, strict=True):
@@ -128,22 +128,22 @@ class Steering(Simulator):
             record.clear()
 
     def envelope_of(self, move: Move) -> Envelope | None:
-        """The message that the move names, if it was sent and its link can deliver it now."""
+        """Return the message that the move names, if it was sent and its link can deliver it now."""
         sent = self._by_origin.get((move.sent, move.src, move.node, move.subject), [])
         return sent[move.nth] if move.nth < len(sent) and self.may_arrive(sent[move.nth]) else None
 
     def may_arrive(self, envelope: Envelope) -> bool:
-        """Whether the link would keep its promises (order, no loss, no duplicates) if the message arrived now."""
+        """Return whether delivering the message now respects the link's guarantees (order, no loss, no duplicates)."""
         link = envelope.link
         if not link.ordered:
             return not (link.reliable and envelope.delivered)
         queue = [each for each in self.sent if each.link is link]
-        place = queue.index(envelope)
-        overtakes = link.reliable and place > 0 and not queue[place - 1].delivered
-        return not overtakes and not any(each.delivered for each in queue[place:])
+        index = queue.index(envelope)
+        overtakes = link.reliable and index > 0 and not queue[index - 1].delivered
+        return not overtakes and not any(each.delivered for each in queue[index:])
 
     def may_fire(self, host: Host) -> list[str]:
-        """The timers that can be the node's next. A timer waits for those that were set earlier and are not longer."""
+        """Return the timers that may fire next. A timer cannot overtake an earlier one with the same or less delay."""
         names: list[str] = []
         for name in sorted(host.timers, key=lambda name: host.timers[name][0]):
             if not names or self.alarms[host.name, name][0] < self.alarms[host.name, names[-1]][0]:
@@ -151,13 +151,11 @@ class Steering(Simulator):
         return names
 
     def receive(self, envelope: Envelope) -> None:
-        """Deliver a message."""
         envelope.delivered = True
         link = envelope.link
         self._deliver(self._hosts[link.dst], link.src, envelope.message, envelope.path, envelope.time)
 
     def fire(self, host: Host, name: str) -> None:
-        """Fire a timer."""
         self._expire(host, name, host.timers[name][0])
 
     def kill(self, name: str, family: Family = "kill") -> None:
@@ -223,7 +221,7 @@ class Steering(Simulator):
             self.skipped.append(self.step)
 
     def _hand_back(self) -> None:
-        """End the trace. The messages that it has left arrive now, and timers run by themselves."""
+        """End the trace: deliver the remaining messages now, and schedule timers normally."""
         for name in sorted(self.stalled):
             self._finish_sync(self._hosts[name])
         self._steered = False

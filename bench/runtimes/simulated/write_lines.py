@@ -20,7 +20,7 @@ class WriteLines:
         self._writes = 0
 
     def at_line(self, host: Host, line: str) -> None:
-        """This line is about to run, so the line before it has made the new writes. "" is for the end of a handler."""
+        """Attribute new writes and outputs to the previous line. `line` runs next, or is "" at a handler's end."""
         disk = host.disk
         if self._running and disk.writes != self._writes:
             for number, (key, _) in enumerate(disk.changes_after(self._writes), self._writes):
@@ -30,12 +30,12 @@ class WriteLines:
         self._running, self._writes = line, disk.writes
 
     def take_outputs(self, count: int) -> tuple[str, ...]:
-        """The lines of the handler's `count` outputs; "" where a line is not known."""
+        """Remove and return the source lines of the handler's `count` outputs, with "" for unknown ones."""
         lines, self._outputs = self._outputs[:count], []
         return (*lines, *[""] * (count - len(lines)))
 
     def added_to(self, stored: Iterable[Change]) -> Iterator[Change]:
-        """The changes of the storage in the order of their writes, each with its line if that is known."""
+        """Sort storage changes by write order, and add each one's source line if it is known."""
         in_order = sorted(stored, key=self._last_write)
         return (replace(change, line=self._last_write(change)[1]) for change in in_order)
 

@@ -7,15 +7,16 @@ from itertools import pairwise
 from ..nodes.host import Host
 
 MOST_NAMED = 4
-"""The number of kinds of writes that the name of a sequence lists."""
+"""The maximum number of write kinds in a sequence's name."""
 
 
 class WriteWatch:
-    """Names and counts the sequences of writes of handlers, from now on.
+    """Names and counts the write sequences of handlers.
 
-    One handler may do common and rare things, as one that appends and sometimes compacts. So the name of a sequence,
-    such as `put snapshot, delete log/#`, tells what is rare better than the name of its handler.
-    `describe` gives the kind of one write, from its key and its value.
+    One handler may have common and rare paths, such as appending and occasionally compacting. So a sequence name such
+    as `put snapshot, delete log/#` identifies rare behaviour better than the handler's name.
+
+    `describe` returns the kind of a write from its key and value.
     """
 
     def __init__(self, hosts: Iterable[Host], describe: Callable[[str, object], str]) -> None:
@@ -24,7 +25,7 @@ class WriteWatch:
         self._describe = describe
 
     def written(self, host: Host) -> "Writes | None":
-        """The writes of the handler that has just ended, None if there are fewer than two."""
+        """Return the writes of the handler that has just ended, or None if there are fewer than two."""
         disk = host.disk
         last, self._last[host.name] = self._last[host.name], disk.writes
         if disk.writes - last < 2:
@@ -38,7 +39,7 @@ class WriteWatch:
 
 
 class Writes:
-    """The writes of one handler. Sequences with this `name` came `seen` times so far, at all servers together."""
+    """The writes of one handler. `seen` counts the sequences with this `name` so far, across all servers."""
 
     def __init__(self, host: Host, name: str, kinds: Sequence[str], seen: int) -> None:
         self.host = host
@@ -47,11 +48,12 @@ class Writes:
         self._kinds = kinds
 
     def lost(self, draw: Callable[[int], float]) -> int:
-        """The number of the last writes that a kill loses: at least one, and not all.
+        """Choose how many trailing writes a kill loses: at least one, but not all.
 
-        Half of the kills fall between writes of two kinds, which a long row of equal writes would make unlikely.
+        Half of the kills target a boundary between two kinds of writes, which long runs of one kind would make
+        unlikely.
         """
-        places: Sequence[int] = [place for place, (one, two) in enumerate(pairwise(self._kinds), 1) if one != two]
-        if not places or draw(0) < 0.5:
-            places = range(1, len(self._kinds))
-        return len(self._kinds) - places[int(draw(1) * len(places))]
+        cuts: Sequence[int] = [index for index, (one, two) in enumerate(pairwise(self._kinds), 1) if one != two]
+        if not cuts or draw(0) < 0.5:
+            cuts = range(1, len(self._kinds))
+        return len(self._kinds) - cuts[int(draw(1) * len(cuts))]

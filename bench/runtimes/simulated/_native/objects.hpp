@@ -1,4 +1,4 @@
-// Python's objects as the simulator's loop handles them: references, attributes, calls, in the limited API.
+// Limited-API helpers for the simulator's loop: attribute access, conversions and calls on Python objects.
 #pragma once
 
 #include "../../../../splitbrain/support/python.hpp"
@@ -10,8 +10,8 @@
 
 using namespace splitbrain;
 
-// The name of an attribute or method, made once. It remembers where objects of the class that was last asked for it have
-// it, if that is in a slot (__slots__): to read it from there takes a fraction of the time.
+// An interned attribute or method name. If the most recently seen class stores the attribute in __slots__, its offset
+// is cached, which makes access much faster.
 class Name {
 public:
     explicit Name(const char* text) : text_(PyUnicode_InternFromString(text)) {}
@@ -45,7 +45,7 @@ private:
         Py_XDECREF(std::exchange(type_, type));
     }
 
-    // Where objects of the class have the slot, 0 if the attribute is something else.
+    // Returns the slot's offset in instances of the class, or 0 if the attribute is not a slot.
     Py_ssize_t offset_in(PyObject* type) const {
         PyObject* const attribute = PyObject_GetAttr(type, text_);
         if (!attribute) {
@@ -89,7 +89,7 @@ inline long long number(PyObject* object) {
     return value;
 }
 
-// A time in nanoseconds, or `never` if it is later than fits, in some three hundred years.
+// Replaces a time that overflows 64 bits of nanoseconds (about 300 years).
 inline constexpr long long never = std::numeric_limits<long long>::max();
 inline long long moment(PyObject* object) {
     int overflow;
@@ -106,7 +106,7 @@ inline PyObject* item(PyObject* tuple, Py_ssize_t place) {
 
 inline Ref integer(long long value) { return Ref(PyLong_FromLongLong(value)); }
 
-// What the dict has under the key, borrowed, or null.
+// Returns a borrowed reference to dict[key], or null.
 inline PyObject* found(PyObject* dict, PyObject* key) {
     PyObject* const value = PyDict_GetItemWithError(dict, key);
     if (!value && PyErr_Occurred()) throw PythonError{};
