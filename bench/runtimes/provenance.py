@@ -109,9 +109,11 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
     """List the differences between the two machines. Most of them do not affect a run."""
     changes = []
     host = recorded.host
-    if host and "isolation" in current.host:
+    if not host:
+        return []
+    if "isolation" in current.host:
         host = {"isolation": "namespaces"} | host  # Releases up to 0.8 had no other.
-    for name in (host | current.host) if host else ():
+    for name in host | current.host:
         before, now = host.get(name, "none"), current.host.get(name, "none")
         if before == now:
             continue

@@ -128,7 +128,9 @@ class Link:
 
     def _waits_for_earlier(self, parcel: "Parcel") -> bool:
         """On an ordered link, queue the message behind one sent no later that another fault holds, if any."""
-        for others in self.kept.values() if self.ordered else ():
+        if not self.ordered:
+            return False
+        for others in self.kept.values():
             if any(other[3] <= parcel[3] for other in others):
                 others.append(parcel)
                 return True

@@ -91,7 +91,8 @@ def service(
         raise UsageError(f"port is {port!r}: pass one number, or a different number for each of the {servers} servers")
     first = port if isinstance(port, int) else ports[0]
     declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, first, role, ports)
-    for package in (packages,) if isinstance(packages, str) else packages:
+    package_names = (packages,) if isinstance(packages, str) else packages
+    for package in package_names:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
         name_service(package)

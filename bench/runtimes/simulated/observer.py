@@ -249,7 +249,9 @@ class ObservedSimulator(Simulator):
 
     def _synced_files(self, host: Host) -> Iterator[FileWrite]:
         files = self._files[host.name]
-        for key in () if host.mark is None or not files else host.disk.covered_by(host.mark):
+        if host.mark is None or not files:
+            return
+        for key in host.disk.covered_by(host.mark):
             if key in files and not files[key].syncing:
                 yield files[key]
                 files[key] = replace(files[key], syncing=True)

@@ -83,7 +83,9 @@ class Redelivery:
     def note_responses(self, host: Host, event: object) -> None:
         """After a handler: if it received a redelivered message, note its responses to the sender."""
         senders = [old.link.src for old in self._redelivered if old.message is event and old.link.dst == host.name]
-        for kind, link, message, *_ in host.outputs if senders else ():
+        if not senders:
+            return
+        for kind, link, message, *_ in host.outputs:
             if kind == SEND and link.dst in senders:
                 self._responses.add((link, type(message)))
 
