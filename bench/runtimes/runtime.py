@@ -1,4 +1,4 @@
-"""The contract of a world: how it is driven, and what it has seen in the end."""
+"""The interface of a runtime, and the record of its observations."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
@@ -21,29 +21,29 @@ from .actions import Action, RuntimeEvent
 
 
 class RuntimeLog(Struct, frozen=True, kw_only=True):
-    """The messages and other events of a run, as far as the world sees them."""
+    """The messages and other events of a run that are visible to the runtime."""
 
     events: Callable[[], Iterable[dict[str, Any]]] = tuple
-    """Reads the events in order. There are none unless the world was opened to keep them."""
+    """Returns the events in order. There are none unless the runtime was configured to keep them."""
     compressed: Sequence[bytes] = ()
     """A long trace as the parts of a gzip file of JSON Lines."""
     count: int = 0
     """The number of simulated events, kept or not."""
     hash: str = ""
-    """Equal for equal runs; "" in real time, and if the system sent what has no encoding."""
+    """Equal for identical runs. It is "" in real time, or if the system sent an unencodable value."""
     unseeded: Sequence[str] = ()
     """The libraries whose random numbers the seed does not control."""
     forced: bool = False
     """Whether a program was interrupted at a moment that the seed did not choose."""
     keys: Mapping[str, Value] = {}
-    """The keys of the history, by what stands for them in messages."""
+    """Maps each key's text in messages to the key in the history."""
     transfers: Sequence[Transfer] = ()
-    """The bytes that connections carried, in a world that cannot read messages. They are kept like `events`."""
+    """The bytes sent over connections, for a runtime that cannot decode messages. They are kept like `events`."""
     undelivered: Sequence[Transfer] = ()
     file_calls: Sequence[FileCall] = ()
-    """The same for the bytes that never arrived, and for the calls with which servers changed their files."""
+    """The system calls that changed the servers' files. `undelivered` has the bytes that never arrived."""
     calls: Callable[[], bytes] = bytes
-    """Packs the log of system calls of a traced run (tracer/call_log.py)."""
+    """Serializes the system call log of a traced run (tracer/call_log.py)."""
     files_read: Callable[[], tuple[str, ...]] = tuple
     """Lists the files of this machine that traced programs have read."""
     server_files: Callable[[], Sequence[str]] = tuple
@@ -53,30 +53,30 @@ class RuntimeLog(Struct, frozen=True, kw_only=True):
 
 
 class RuntimeRecord(Struct, frozen=True, kw_only=True):
-    """A world's observations of a run, as data."""
+    """A runtime's observations of a run, as data."""
 
     effects: tuple[Effect, ...]
-    """What each unit that was injected did, by unit."""
+    """The effect of each injected fault, ordered by fault ID."""
     facts: tuple[tuple[str, str], ...] = ()
     """Figures of the run with their names, in display order."""
     warnings: tuple[str, ...] = ()
-    """What happened that nobody asked for."""
+    """Unexpected conditions to report to the user."""
     objection: tuple[Grade, str] | None = None
-    """The grade and its reason if the run cannot pass although its answers are correct, as when a command fails."""
+    """The verdict and reason if the run cannot pass despite correct responses, as when a command fails."""
     doubts: tuple[Doubt, ...] = ()
-    """The doubts of the run if `objection` decides its grade."""
+    """The run's doubts, if `objection` decides its verdict."""
     caveats: tuple[Caveat, ...] = ()
-    """The faults that the world had to leave out."""
+    """The faults that the runtime had to omit."""
     remark: str = ""
-    """A remark, such as the checks that passed, for the sentence of a run that found nothing wrong."""
+    """An addition to the summary of a run without violations, such as the checks that passed."""
     logs: Mapping[str, Sequence[str]] = {}
     """The lines that nodes logged, where they do not write them to files themselves."""
     servers: ServerRecord | None = None
     """The server of each operation, and the servers' roles and logs."""
     roles: tuple[RoleSpan, ...] = ()
-    """The servers' roles, from a world that has no record of `servers`."""
+    """The servers' roles, from a runtime that does not fill in `servers`."""
     spans: Mapping[int, tuple[int, int]] = {}
-    """When operations began and ended, by their numbers, where clients take their own times."""
+    """The start and end time of each operation by ID, if the clients measure these themselves."""
     affected_messages: Sequence[AffectedMessage] = ()
     """The messages of simulated nodes that message faults have hit."""
     trace: RuntimeLog = RuntimeLog()
@@ -86,15 +86,15 @@ class RuntimeRecord(Struct, frozen=True, kw_only=True):
     events: tuple[LogLine, ...] = ()
     moments: tuple[Trigger, ...] = ()
     file_operations: tuple[str, ...] = ()
-    """The moments of the disks of traced servers, and their calls on files (nemesis/injection/points.py)."""
+    """The file system calls of traced servers. `moments` has their disk events (nemesis/injection/points.py)."""
     needs_start_control: bool = False
-    """Whether an application did not serve after a kill in its first start. It may not serve without faults either."""
+    """Whether an application failed to serve after a kill during its first start. It may fail without faults too."""
 
 
 class Runtime(Protocol):
-    """Where servers and clients run. Entering starts them, and leaving ends all that was started.
+    """Runs servers and clients. Entering its context starts them, and exiting stops them.
 
-    `perform`, `advance` and `findings` raise ContractError where the code of the system goes wrong.
+    `perform`, `advance` and `findings` raise ContractError if the system's code fails.
     """
 
     @property
@@ -107,19 +107,19 @@ class Runtime(Protocol):
 
     @property
     def has_broken_assertion(self) -> bool:
-        """Whether a server has written a broken assertion by now. The record will have it."""
+        """Whether a server has reported a failed assertion so far. The record will include it."""
 
     def perform(self, action: Action) -> None:
-        """Do what the runner decided, now. Its reports come with the next `advance`."""
+        """Execute an action now. The next `advance` returns any resulting events."""
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Let time pass up to the first event that is to be reported, and to `until` at most (nanoseconds)."""
+        """Run until there are events to report, or until the time `until` (nanoseconds), and return those events."""
 
     def findings(self) -> Sequence[Finding]:
-        """The violations that remain after the last operation. The servers are still up."""
+        """Return the violations that remain after the last operation. The servers are still up."""
 
     def record(self) -> RuntimeRecord:
-        """The world's observations. Called after leaving."""
+        """Return the runtime's observations. Called after its context has exited."""
 
 
 class StoppedProcess(Struct, frozen=True):
@@ -130,24 +130,24 @@ class StoppedProcess(Struct, frozen=True):
 
 
 class TracedWorld(Runtime, Protocol):
-    """A world whose abilities say `traced`."""
+    """A runtime with the `traced` capability."""
 
     def release(self) -> Mapping[str, Sequence[StoppedProcess]]:
-        """Stop the servers for good, so that a debugger can attach. Returns the processes of each."""
+        """Stop the servers permanently, so that a debugger can attach. Return each server's processes."""
 
 
 class InspectedRuntime(Runtime, Protocol):
-    """A repeatable world in which the bench sees each handler of each node."""
+    """A deterministic runtime that can observe every handler of every node."""
 
     @property
     def observed(self) -> RecordedSteps:
-        """The events of an observed world in order, with what their handlers did."""
+        """The events of an observed run in order, with their handlers' effects."""
 
     def observe_states(self, windows: Sequence[tuple[float, float]], check: Callable[[], None]) -> None:
-        """Limit the times (nanoseconds) in which an observed world records state changes. `check` may end the run."""
+        """Record state changes only within these time windows (nanoseconds). `check` may raise to end the run."""
 
     def last_states(self) -> tuple[FinalState, ...]:
-        """The servers of an observed world as they are now."""
+        """Return the current state of each server in an observed run."""
 
     def redraw(self, seed: int) -> None:
-        """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""
+        """Reseed the message delays, sync durations and the nodes' random generators."""

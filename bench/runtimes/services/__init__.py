@@ -1,6 +1,6 @@
-"""Runs unmodified asyncio services, on a simulated kernel or as processes of this machine.
+"""Runs unmodified asyncio services, on a simulated kernel or as local processes.
 
-`declare.py` makes a system of a service. Each simulated server is a `Node` (nodes.py). Its handlers pass segments to
-its sockets (network/), and run its threads until they wait (scheduler.py). The program reaches the kernel through
-stand-ins for Python's functions (patches/).
+`declare.py` turns a service into a `System`. Each simulated server is a `Node` (nodes.py). Its handlers pass segments
+to its sockets (network/), and run its threads until they block (scheduler.py). The program reaches the kernel through
+*stand-ins*, which replace functions of the standard library (patches/).
 """

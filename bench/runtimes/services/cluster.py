@@ -28,21 +28,23 @@ class Declaration:
     ports: tuple[int, ...] = ()
 
     def require_ports(self, servers: int) -> None:
-        """Raises UsageError unless the ports fit this number of servers."""
+        """Raise UsageError if the service has per-server ports for a different number of servers."""
         if self.ports and servers != len(self.ports):
             raise UsageError(f"the service has ports for {len(self.ports)} servers, so it cannot run on {servers}")
 
     def ports_of(self, servers: Iterable[str]) -> dict[str, int]:
-        """The port of each of these servers, which are all servers in their order."""
+        """Map each server to its port. `servers` must list all servers in order."""
         return dict(zip(servers, self.ports or repeat(self.port), strict=False))
 
 
 @dataclass
 class Cluster:
-    """`starting` is true while the first client waits for the servers to be ready.
+    """The shared state of one run.
 
-    `misaddressed` has a sentence for each server that used the loopback address in vain, and `linked` is whether any
-    server has reached another one.
+    Attributes:
+        starting: Whether the first client is still waiting for the servers to be ready.
+        misaddressed: A description for each server that failed to reach a port on the loopback address.
+        linked: Whether any server has reached another.
     """
 
     service: Declaration

@@ -13,14 +13,14 @@ from splitbrain.errors import UsageError
 
 @dataclass(frozen=True)
 class ImportPath:
-    """A name in a module. `file` is that of the module."""
+    """A qualified name in a module. `file` is the module's source file."""
 
     module: str
     name: str
     file: str | None
 
     def load(self) -> Any:
-        """What is there now, in the modules of whoever asks."""
+        """Import the object from the current node's copy of the module."""
         return reduce(getattr, self.name.split("."), self._import())
 
     def _import(self) -> Any:
@@ -40,7 +40,7 @@ class ImportPath:
 
 
 def place_of(thing: Any, what: str) -> ImportPath:
-    """The place of a function or class. Raises UsageError if it has none, as what is defined in a function."""
+    """Return the import path of a function or class. Raise UsageError if it has none, as for a nested function."""
     module, name = getattr(thing, "__module__", None), getattr(thing, "__qualname__", None)
     if not callable(thing) or not module or not name or isinstance(thing, partial):
         raise UsageError(f"{what} is a {type(thing).__name__}: pass a module-level function or class")

@@ -18,7 +18,7 @@ from .network.names import look_up
 from .network.selector import Selector
 
 LOOPS: Final[Any] = asyncio.SelectorEventLoop.__mro__[1]
-"""The class of loops that wait by a selector."""
+"""`BaseSelectorEventLoop`, the base class of all selector loops."""
 NEW_LOOP: Final = LOOPS.__init__
 CLOSE: Final = LOOPS.close
 RUN: Final = BaseEventLoop.run_forever
@@ -42,7 +42,7 @@ def _run(machine: Machine, loop: Any) -> None:
 
 
 def _close(machine: Machine, loop: Any) -> None:
-    """Close the loop's own selector, also if the program has replaced it, as tests with a mock do."""
+    """Close the loop's original selector, even if the program has replaced it, as tests with a mock do."""
     if not loop.is_closed():
         loop._selector = machine.loops.get(loop, loop._selector)
     CLOSE(loop)
@@ -61,7 +61,7 @@ def _set_hooks(machine: Machine, *args: Any, **kwargs: Any) -> None:
 
 
 def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **options: Any) -> Any:
-    """As `create_task`. Each node counts the tasks for their names by itself."""
+    """Replace `create_task`, so that each node numbers its task names separately."""
     if machine.dead:
         coro.close()
         raise PowerCut
@@ -71,7 +71,7 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
 
 
 def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
-    """As `default_exception_handler`. Errors of connections follow from faults; the others may be the program's."""
+    """Log an error, and record the first unhandled exception. I/O errors are exempt, because faults cause them."""
     error = context.get("exception")
     if isinstance(error, Exception) and not isinstance(error, OSError | EOFError) and not machine.dead:
         machine.unhandled = machine.unhandled or f"{type(error).__name__} at {line_of(error)}"
@@ -85,13 +85,13 @@ async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options:
 
 
 def first_task(machine: Machine) -> Any:
-    """The coroutine of the task that was made first, None if there is none."""
+    """Return the coroutine of the node's first task, or None."""
     task = machine.first_task and machine.first_task()
     return task and task.get_coro()
 
 
 def waiting_frames(machine: Machine) -> Iterator[list[FrameType]]:
-    """For each task of a node, the frames of its coroutine and of those that it waits for."""
+    """Yield the frames of each task's await chain, outermost first."""
     for task in (task for loop in machine.loops for task in asyncio.all_tasks(loop)):
         frames: list[FrameType] = []
         coroutine: Any = task.get_coro()
@@ -102,7 +102,7 @@ def waiting_frames(machine: Machine) -> Iterator[list[FrameType]]:
 
 
 def abandon(machine: Machine) -> None:
-    """End all tasks of a node where they wait, for good, and have its transports believe that they are closed."""
+    """Terminate all of a node's suspended tasks, and mark its transports as closed."""
     for loop in machine.loops:
         loop.call_exception_handler = _ignore  # finalizers call it later, when no node runs
         for task in asyncio.all_tasks(loop):
@@ -137,7 +137,7 @@ def _unwind(coroutine: Any) -> None:
 
 
 class _Ended:
-    """The true value of `StreamReader._eof`. It counts the reads at the end, which never reach the kernel."""
+    """A truthy replacement for `StreamReader._eof` that counts reads at EOF, which never reach the kernel."""
 
     def __init__(self, buffer: bytearray) -> None:
         self._buffer = buffer

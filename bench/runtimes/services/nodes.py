@@ -29,13 +29,14 @@ from .session import Session, asked, ended, opened, unready
 from .threads import POOL_THREADS
 
 REST = 0.05
-"""Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+"""Seconds that a client backs off after failing to connect, so that it does not use up the other clients' operations.
+"""
 STARTUP = 60
 """Seconds within which all servers must be ready."""
 
 
 class Service(Node):
-    """A process on a simulated machine. Each handler lets it go on until it waits."""
+    """A process on a simulated machine. Each handler runs it until it blocks."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -53,7 +54,7 @@ class Service(Node):
         self.cluster.misaddressed.setdefault(self.machine.name, f"{self.machine.name} {what}")
 
     def run(self) -> None:
-        """All that the process does."""
+        """Run the process's main thread."""
         raise NotImplementedError
 
     def visited(self, ctx: Kernel, src: str) -> None:
@@ -102,7 +103,7 @@ class Service(Node):
         self.scheduler.run()
 
     def on_timer_wake(self, ctx: Kernel) -> None:
-        """The process has waited long enough."""
+        """Wake the process when a sleep or timeout expires."""
         self.scheduler.expire()
 
 
@@ -113,7 +114,7 @@ class ServerNode(Service):
     _leads = False
 
     def role(self) -> str:
-        """`leader` if the service's `leads` was true after the last handler."""
+        """Return "leader" if the service's `leads` was true after the last handler, else ""."""
         return "leader" if self._leads else ""
 
     def _note_role(self, leads: Callable[[], object]) -> None:
@@ -167,13 +168,13 @@ class ServerNode(Service):
 
 
 class SessionNode(Service, ClientNode):
-    """Carries out operations by a session of its own with the service."""
+    """A client that executes operations through its own session with the service."""
 
     session: Session | None = None
 
     def run(self) -> None:
-        """Serve what is asked: the session is opened when there is something to ask."""
-        os.environ.pop(VARIABLE, None)  # a file that the user has given to the bench
+        """Run the client's event loop. The session is opened on the first operation."""
+        os.environ.pop(VARIABLE, None)  # Clients must not inherit an assertion file from the user's environment.
         self.loop: Any = asyncio.SelectorEventLoop()
         asyncio.set_event_loop(self.loop)
         service = self.cluster.service
@@ -225,7 +226,7 @@ class SessionNode(Service, ClientNode):
             self.machine.kernel.complete(op, outcome, output, reason)
 
     def _site(self, server: str = "") -> Site:
-        """The server that this client asks, and where it finds the others."""
+        """Return the `Site` of `server`, which defaults to this client's assigned server."""
         addresses = {name: self.machine.addresses.of(name) for name in self.servers}
         name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
         ports = self.cluster.service.ports_of(self.servers)
@@ -233,7 +234,7 @@ class SessionNode(Service, ClientNode):
 
 
 def _unfollowed(function: Callable[[], object]) -> object:
-    """Call a function for the bench, so that its lines do not count as lines that the program ran."""
+    """Call a function without line tracing, so that it does not appear as code that the program ran."""
     trace = sys.gettrace()
     sys.settrace(None)
     try:

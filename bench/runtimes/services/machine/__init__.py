@@ -1,1 +1,1 @@
-"""The machine that a simulated service believes to run on: its disk, its memory, its modules."""
+"""The simulated machine of a service: its disk, memory and modules."""

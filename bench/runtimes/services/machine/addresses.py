@@ -7,9 +7,9 @@ from ipaddress import IPv4Address, ip_address
 from typing import Final
 
 ANY: Final = frozenset({"", "0.0.0.0", "::"})
-"""What means all addresses of a machine to whoever listens there."""
+"""The wildcard addresses for `bind`."""
 OWN: Final = frozenset({"localhost", "127.0.0.1", "::1", *ANY})
-"""What means the machine itself to whoever connects to it."""
+"""The hosts that refer to the local machine in `connect`."""
 SERVERS: Final = int(IPv4Address("10.0.0.1"))
 CLIENTS: Final = int(IPv4Address("10.1.0.1"))
 
@@ -18,26 +18,26 @@ parsed: Final = cache(ip_address)
 
 @dataclass(frozen=True)
 class Addresses:
-    """Where nodes are found: servers at 10.0.0.1, 10.0.0.2, … in their order, clients at 10.1.0.1, 10.1.0.2, …
+    """Assigns 10.0.0.1, 10.0.0.2, … to the servers in order, and 10.1.0.1, 10.1.0.2, … to the clients.
 
-    With `ports`, one for each server, the loopback address with such a port leads to its server from everywhere.
+    If `ports` has a port for each server, any node reaches a server at the loopback address and that port.
     """
 
     servers: Sequence[str]
     ports: Sequence[int] = ()
 
     def owner(self, port: int) -> str:
-        """The server to which this port of the loopback address leads, "" if there is none."""
+        """Return the server that this loopback port leads to, or ""."""
         return self.servers[self.ports.index(port)] if port in self.ports else ""
 
     def of(self, node: str) -> str:
-        """The address of a node."""
+        """Return a node's IP address."""
         if node in self.servers:
             return _address(SERVERS, self.servers.index(node))
         return _address(CLIENTS, int(node[1:]))
 
     def find(self, host: str, me: str) -> str | None:
-        """The node of that name or address, None if there is none. `me` is who asks."""
+        """Resolve a host name or address to a node, as seen from the node `me`. Return None if there is none."""
         if host in OWN or host == me:
             return me
         if host in self.servers:
@@ -48,8 +48,8 @@ class Addresses:
             return None
         if 0 <= address - CLIENTS < 1 << 16:
             return f"c{address - CLIENTS}"
-        place = address - SERVERS
-        return self.servers[place] if 0 <= place < len(self.servers) else None
+        index = address - SERVERS
+        return self.servers[index] if 0 <= index < len(self.servers) else None
 
 
 @cache

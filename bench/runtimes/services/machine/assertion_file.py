@@ -10,11 +10,11 @@ from splitbrain.support.linux import memfd_create
 from ...assertions.files import Deliver, GrowingFile
 
 PATH: Final = "/dev/assertions.jsonl"
-"""Like /dev/stdout, it names another file in each process. Programs print it, so it is the same in every run."""
+"""Like /dev/stdout, it names a different file in each process. Programs print it, so it is the same in every run."""
 
 
 class AssertionFile:
-    """It is made when the program first opens it."""
+    """An in-memory file that is created when the program first opens it."""
 
     def __init__(self, deliver: Deliver) -> None:
         self._deliver = deliver
@@ -24,28 +24,28 @@ class AssertionFile:
 
     @staticmethod
     def is_named(path: object) -> bool:
-        """Whether the program means this file."""
+        """Return whether the path refers to this file."""
         return isinstance(path, str | PathLike) and fspath(path) == PATH
 
     def real_path(self) -> str:
-        """The path by which this process opens it."""
+        """Return the path that the real process must open, creating the file if necessary."""
         if self._file is None:
             descriptor = memfd_create("assertions")
             self._file, self._real_path = GrowingFile(PATH, descriptor, self._deliver), f"/proc/self/fd/{descriptor}"
         return self._real_path
 
     def hold(self, writer: IO[Any]) -> IO[Any]:
-        """Close this file object in the end."""
+        """Register a file object to be closed by `close`, and return it."""
         self._writers.add(writer)
         return writer
 
     def look(self) -> None:
-        """Deliver what the last handler has written."""
+        """Deliver the data that the last handler wrote."""
         if self._file is not None:
             self._file.look(0)
 
     def close(self) -> None:
-        """The process has died. As in a real process, the content of its buffers is lost."""
+        """Close the file when the process dies. As in a real process, buffered data is lost."""
         if self._file is not None:
             self._file.close(0)
         for writer in self._writers:

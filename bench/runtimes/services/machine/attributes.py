@@ -1,4 +1,4 @@
-"""Replaces attributes of objects, also of classes that are written in C."""
+"""Patches attributes of any object, including classes written in C."""
 
 import ctypes
 import gc
@@ -6,12 +6,12 @@ from types import WrapperDescriptorType
 from typing import Any, Final
 
 IMMUTABLE: Final = 1 << 8
-"""The flag of classes whose attributes cannot be set, as those written in C."""
+"""`Py_TPFLAGS_IMMUTABLETYPE`, the flag of classes whose attributes cannot be set."""
 HASH: Final = object.__basicsize__ + 13 * ctypes.sizeof(ctypes.c_void_p)
 """The offset of `tp_hash` in a class (https://docs.python.org/3/c-api/typeobj.html)."""
 
 _hashes: Final[dict[type, int | None]] = {}
-"""The `tp_hash` that each class had at first."""
+"""The original `tp_hash` of each patched class."""
 
 
 class _Hashed:
@@ -24,11 +24,11 @@ class _Hashed:
 def set_attribute(holder: Any, name: str, value: Any) -> None:
     """Replace an attribute. None deletes it."""
     if isinstance(holder, type) and holder.__flags__ & IMMUTABLE:
-        [space] = gc.get_referents(vars(holder))
+        [namespace] = gc.get_referents(vars(holder))
         if value is None:
-            del space[name]
+            del namespace[name]
         else:
-            space[name] = value
+            namespace[name] = value
         if name == "__hash__":
             slot = ctypes.c_void_p.from_address(id(holder) + HASH)
             original = _hashes.setdefault(holder, slot.value)

@@ -11,23 +11,23 @@ from .files import Files
 
 
 class Directories:
-    """Gives each boot of a node its files.
+    """Creates the `Files` for each boot of a node.
 
-    `in_use` is whether a client has reached a service by now. What servers have written on new disks before is taken to
-    be durable then: in reality they are up for a while before anybody asks them, and their machines write it.
+    `in_use` is whether a client has reached the service yet. Earlier writes to new disks then count as durable, because
+    real servers run for a while before their first request, and the kernel writes their data back meanwhile.
     """
 
     def __init__(self) -> None:
         self.in_use = False
         self._top: TemporaryDirectory | None = None
         self._files: dict[str, Files] = {}
-        """Those of the last boot of each node."""
+        """The files of each node's latest boot."""
         self._boots = 0
         self._failure: RunDirectoryError | None = None
-        """Why they could not be made. It is raised again in the end, so that it does not pass for a node's error."""
+        """The error from creating the directories. `remove` raises it again, so that no node is blamed for it."""
 
     def boot(self, node: str, storage: Storage, date: Callable[[], int]) -> Files:
-        """The files with which a node starts, whose time `date` gives."""
+        """Rebuild a node's directory for a new boot. `date` is the clock for file timestamps."""
         if self._top is None:
             try:
                 self._top = TemporaryDirectory()
@@ -38,7 +38,7 @@ class Directories:
         if before is None:
             files = self._files[node] = Files(root, storage, date, {}, self._is_in_use)
             return files
-        # What still writes to the old files writes to no others.
+        # Move the old files aside, so that leftover writers cannot affect the new ones.
         self._boots += 1
         old = self._top.path / f"before {self._boots}"
         if root.exists():
@@ -54,13 +54,13 @@ class Directories:
         return self.in_use
 
     def lose(self, node: str) -> None:
-        """The disk of a node is gone."""
+        """Delete a node's directory, as when its disk is lost."""
         files = self._files.pop(node, None)
         if files is not None:
             shutil.rmtree(files.root, ignore_errors=True)
 
     def remove(self) -> None:
-        """Remove them all. Raises WorldError if they were not usable to the end."""
+        """Remove all directories. Raise an error if they could not be created or became unusable."""
         top, self._top, self.in_use = self._top, None, False
         self._files.clear()
         if top is not None:

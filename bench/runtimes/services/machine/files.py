@@ -1,8 +1,10 @@
-"""The disk of a simulated service: a real directory, and a record of the data that would survive a power cut.
+"""The disk of a simulated service: a real directory, and a log of the changes that could survive a power cut.
 
-Programs write to real files. After each handler and before each sync, the changes are noted in the node's storage
-(systems/file_log.py). At a restart the directory is rebuilt from the notes that the kill has left.
-Files that neither Python nor SQLite has opened stay unchanged.
+Programs write to real files. After each handler and before each sync, the changes are logged in the node's storage
+(systems/file_log.py). On restart, the directory is rebuilt from the entries that survived the kill. Files that neither
+Python nor SQLite has opened stay unchanged.
+
+A *file number* is a simulated inode number, which is stable across boots. `end` is a real file descriptor.
 """
 
 import os
@@ -22,14 +24,14 @@ from .open_file import OpenFile
 from .write_lines import WriteLines
 
 Dates = tuple[int, int]
-"""When a file was modified, as far as the program says, and when it was changed in fact, nanoseconds since 1970."""
+"""A file's (mtime, ctime), in nanoseconds since 1970."""
 
 
 class Files:
-    """The directory of a node, `root`, during one boot, and the account of it in `storage`.
+    """A node's directory, `root`, during one boot, and its change log in `storage`.
 
-    `date` gives the node's time, nanoseconds since 1970, and `dates` are those of files by their numbers.
-    `in_use` is whether a client has reached the service by now.
+    `date` returns the node's time in nanoseconds since 1970. `dates` has the timestamps by file number. `in_use`
+    returns whether a client has reached the service yet.
     """
 
     def __init__(
@@ -44,14 +46,14 @@ class Files:
         self.is_new = not storage.keys()
         """Whether this is the first boot, and no client has reached the service yet."""
         self.lines: WriteLines | None = None
-        """The lines that have written, if the program's lines are followed."""
+        """The source line of each write, if line tracing is on."""
         self._in_use = in_use
         self.dates = dates
         self._below = f"{root}{os.sep}"
         self._date = date
         self._storage = storage
         self._inodes: dict[int, int] = {}
-        """The numbers of files by their inodes."""
+        """Maps real inode numbers to file numbers."""
         self.open: dict[int, OpenFile] = {}
         """The files that are open for writing, by their numbers."""
         self._log = FileLog(storage)
@@ -64,17 +66,17 @@ class Files:
         return path.startswith(self._below) or path == str(self.root)
 
     def use(self) -> None:
-        """A handler begins. Once the service is in use, what was written to a new disk is durable."""
+        """Called as a handler begins. Once the service is in use, make the initial writes to a new disk durable."""
         if self.is_new and self._in_use():
             self.is_new = False
             if self._log.has_unsynced:
                 self._log.synced_all()
                 self._storage.sync()
 
-    # What programs do
+    # File operations of the program
 
     def opened(self, path: str, end: int, writer: Any) -> None:
-        """A file was opened to be written to, under the number `end`, which `writer` closes, or the program (None)."""
+        """Record that a file was opened for writing. `writer` is the object that owns the descriptor, if any."""
         number, has_name = self.number_of(end), not S_ISDIR(stat(path).st_mode) if path else False
         if number is None:
             number = self._new(fstat(end).st_ino)
@@ -82,76 +84,76 @@ class Files:
                 self._name(Entry(*self._place(path, follow=True), number))
         file = self.open.get(number)
         if file is None:
-            there = path if has_name else f"/proc/self/fd/{end}"
-            file = self.open[number] = OpenFile(number, there, self._contents[number])
+            real_path = path if has_name else f"/proc/self/fd/{end}"
+            file = self.open[number] = OpenFile(number, real_path, self._contents[number])
         file.open_as(end, writer)
-        self.written()  # it may be empty now
+        self.written()  # Opening may have truncated it.
 
     def used(self, path: str, holder: Any = None) -> tuple[int, int]:
-        """The numbers of a file and of its directory, which a library uses that is no Python code.
+        """Track a file that native code uses, and return its file number and its directory's.
 
-        It may write to the file until `holder` is closed, if there is one.
+        If there is a `holder`, the file is watched for writes until that is closed.
         """
-        place = self._place(path)
+        location = self._place(path)
         status = lstat(path)
         number = self._number(status)
         if number is None:
             number = self._new(status.st_ino)
-            self._name(Entry(*place, number))
+            self._name(Entry(*location, number))
         if holder is not None:
             if number not in self.open:
                 self.open[number] = OpenFile(number, path, self._contents[number])
             self.open[number].hold(holder)
             self.written()
-        return number, place[0]
+        return number, location[0]
 
     def changed(self, path: str) -> None:
-        """A file may have other content, perhaps without being open."""
+        """Log any change to a file's content, even if the file is not open."""
         number = self._number(stat(path))
         if number is not None and number not in self.open:
             self.open[number] = OpenFile(number, path, self._contents[number])
         self.written()
 
     def make_synchronous(self, end: int) -> None:
-        """What is written to the file that is open under this number is durable at once (O_DSYNC, O_SYNC)."""
+        """Mark a descriptor's writes as immediately durable (O_DSYNC, O_SYNC)."""
         self.open[self._inodes[fstat(end).st_ino]].make_synchronous(end)
 
     def synchronous(self, end: int) -> int | None:
-        """The number of the file that is open so under `end`, None if it is not."""
+        """Return the file number if the descriptor is synchronous, else None."""
         number = self.number_of(end) if self.open else None
         file = None if number is None else self.open.get(number)
         return number if file is not None and file.is_synchronous(end) else None
 
     def mapped(self, end: int, memory: Any) -> int | None:
-        """A file is part of the program's memory now. Returns its number, None if it is none of the node's."""
+        """Track a memory-mapped file. Return its file number, or None if it is not one of the node's files."""
         number = self.number_of(end)
         if number in self.open:
             self.open[number].hold(memory, as_memory=True)
         return number
 
     def made(self, path: str) -> None:
-        """There is a new directory."""
+        """Record a new directory."""
         if path == str(self.root):
             self._inodes[stat(path).st_ino] = ROOT
         else:
             self._name(Entry(*self._place(path), self._new(stat(path).st_ino), DIRECTORY))
 
     def linked(self, path: str) -> None:
-        """A file has one more name."""
+        """Record a new hard link."""
         number = self._inodes.get(lstat(path).st_ino)
         if number is not None:
             self._name(Entry(*self._place(path), number))
 
     def pointed(self, target: str, path: str) -> None:
-        """There is a new symbolic link."""
+        """Record a new symbolic link."""
         self._name(Entry(*self._place(path), self._new(lstat(path).st_ino), LINK, target))
 
     def renamed(self, source: str, path: str) -> None:
-        """A file has another name, and whatever had that name has lost it."""
+        """Record a rename, which replaces any file at `path`."""
         number = self._inodes.get(lstat(path).st_ino)
         before, after = self._place(source), self._place(path)
         if number is not None and number == self._tree.find(*after):
-            return  # both were names of the same file: then nothing happens
+            return  # Renaming between two links to the same file does nothing.
         if number is None:
             self._name(Entry(*after, GONE))
             return
@@ -159,23 +161,23 @@ class Files:
         self._name(Entry(*before, GONE), Entry(*after, number, kind, target))
 
     def removed(self, path: str) -> None:
-        """A name is gone."""
+        """Record the removal of a directory entry."""
         if path != str(self.root):
             self._name(Entry(*self._place(path), GONE))
 
     def date_as(self, path: str, date: int) -> None:
-        """A file has another date of its last change, nanoseconds since 1970."""
+        """Set a file's modification time, in nanoseconds since 1970."""
         self.written()
         number = self._number(stat(path))
         if number is not None:
             self.dates[number] = date, self._date()
 
     def number_of(self, end: int) -> int | None:
-        """The number of the file or directory that is open under `end`, None if it is none of the node's."""
+        """Return a descriptor's file number, or None if it is not one of the node's files or directories."""
         return self._number(fstat(end))
 
     def status(self, real: os.stat_result) -> os.stat_result:
-        """What the program is told of a file: its dates are those of the node."""
+        """Return the `stat` result with the simulated inode number and timestamps."""
         number = self._number(real)
         if number is None:
             return real
@@ -183,47 +185,47 @@ class Files:
             self.written()
         modified, changed = self.dates.get(number) or (self._date(), self._date())
         dates = {"st_atime": modified, "st_mtime": modified, "st_ctime": changed}
-        made: Any = real.__reduce__()
-        values, more = made[1]
-        more |= {name: date / SECOND for name, date in dates.items()}
-        more |= {f"{name}_ns": date for name, date in dates.items()}
-        return os.stat_result((values[0], number, *values[2:7], *(date // SECOND for date in dates.values())), more)
+        reduced: Any = real.__reduce__()
+        values, extra = reduced[1]
+        extra |= {name: date / SECOND for name, date in dates.items()}
+        extra |= {f"{name}_ns": date for name, date in dates.items()}
+        return os.stat_result((values[0], number, *values[2:7], *(date // SECOND for date in dates.values())), extra)
 
-    # The account
+    # The change log
 
     def written(self, sure: int | None = None) -> None:
-        """Note what was written, and look closely at the file with the number `sure`."""
+        """Log the changes in open files. The file numbered `sure` is compared even if its size and mtime are equal."""
         for file in [*self.open.values()]:
-            still = file.is_open
-            change = file.change(self._date(), file.number == sure or not still)
+            is_open = file.is_open
+            change = file.change(self._date(), file.number == sure or not is_open)
             if change is not None:
                 start, data, size = change
                 self._noted(self._log.write(file.number, start, data, size), file.number)
                 self._contents[file.number] = file.content
                 self._touch(file.number)
-            if not still:
+            if not is_open:
                 del self.open[file.number]
                 file.close()
                 self._forget(file.number)
 
     def unsynced(self, number: int | None) -> Collection[str]:
-        """The notes that a sync of the file or directory with this number makes durable, and which it has not yet."""
+        """Return the keys of the unsynced log entries that a sync of this file or directory makes durable."""
         self.written(number)
         return () if number is None else self._log.to_sync(number)
 
     def foreign(self, root: Path) -> list[Path]:
-        """The files that were never opened from Python. Their directory is called `root` by now."""
+        """Return the untracked files, which Python never opened. `root` is the directory's current path."""
         files = [path for path in sorted(root.rglob("*")) if path.is_file()]
         return [path for path in files if path.lstat().st_ino not in self._inodes]
 
     def close(self) -> None:
-        """Nothing more is noted."""
+        """Close all open files, without logging further changes."""
         for file in self.open.values():
             file.close()
         self.open.clear()
 
     def _name(self, *entries: Entry) -> None:
-        """Note new names, after what was written before."""
+        """Log changes to directory entries, after any pending writes."""
         self.written()
         before = [self._tree.find(entry.directory, entry.name) for entry in entries]
         if all(number == entry.number for number, entry in zip(before, entries, strict=True)):
@@ -235,57 +237,57 @@ class Files:
             self._forget(number)
 
     def _noted(self, key: str, number: int) -> None:
-        """The log has a new change of this file or directory."""
+        """Attribute a new log entry to a source line, if line tracing is on."""
         if self.lines is not None:
             self.lines.noted(key, number)
 
     def _new(self, inode: int) -> int:
-        """The number of a new file."""
+        """Allocate a file number for a real inode."""
         number = self._inodes[inode] = self._log.new_file()
         self._contents[number] = b""
         self._touch(number)
         return number
 
     def _touch(self, number: int) -> None:
-        """A file has changed now."""
+        """Set a file's timestamps to the node's current time."""
         self.dates[number] = self._date(), self._date()
 
     def _forget(self, number: int) -> None:
-        """Forget the inode of a file if it is gone: a new file may get it, or may not."""
+        """Forget the inode of a deleted file, because the real file system may reuse it unpredictably."""
         if number != GONE and not self._tree.links[number] and number not in self.open:
             self._inodes = {inode: one for inode, one in self._inodes.items() if one != number}
 
     def _place(self, path: str, follow: bool = False) -> tuple[int, str]:
-        """The number of the directory, and the name there, of a path below the root."""
+        """Split a path below the root into its directory's file number and its base name."""
         if self._tree.targets:
-            above, name = os.path.split(path)
+            parent, name = os.path.split(path)
             with outside():
-                path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(above), name)
-        *above_it, name = path[len(self._below) :].split(os.sep)
-        directory, whole = ROOT, str(self.root)
-        for part in above_it:
-            whole = os.path.join(whole, part)
-            inside = self._tree.find(directory, part)
-            if not inside:  # it was not made by Python code
-                inside = self._new(stat(whole).st_ino)
-                self._name(Entry(directory, part, inside, DIRECTORY))
-            directory = inside
+                path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(parent), name)
+        *parents, name = path[len(self._below) :].split(os.sep)
+        directory, prefix = ROOT, str(self.root)
+        for part in parents:
+            prefix = os.path.join(prefix, part)
+            child = self._tree.find(directory, part)
+            if not child:  # it was not made by Python code
+                child = self._new(stat(prefix).st_ino)
+                self._name(Entry(directory, part, child, DIRECTORY))
+            directory = child
         return directory, name
 
     def _number(self, status: os.stat_result) -> int | None:
         return self._inodes.get(status.st_ino) if status.st_dev == self._device else None
 
     def _restore(self) -> None:
-        """Make the files that the account gives."""
+        """Rebuild the directory from the log."""
         self.root.mkdir(parents=True, exist_ok=True)
         status = self.root.stat()
         self._device = status.st_dev
         self._inodes[status.st_ino] = ROOT
-        made: dict[int, Path] = {}
+        created: dict[int, Path] = {}
         for name, number in self._tree.walk():
             path, kind = self.root / name, self._tree.kind_of(number)
-            if number in made:
-                path.hardlink_to(made[number])
+            if number in created:
+                path.hardlink_to(created[number])
                 continue
             if kind == DIRECTORY:
                 path.mkdir()
@@ -293,5 +295,5 @@ class Files:
                 path.symlink_to(self._tree.targets[number])
             else:
                 path.write_bytes(self._contents.setdefault(number, b""))
-            made[number] = path
+            created[number] = path
             self._inodes[path.lstat().st_ino] = number

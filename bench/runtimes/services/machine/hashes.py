@@ -1,7 +1,8 @@
-"""Objects of a service hash by their number, so that sets of them have the same order in every process.
+"""Gives a service's objects sequential hashes, so that sets of them have the same order in every process.
 
-By itself Python takes their addresses: then a server that writes to a set of connections does so in another order each
-time, and a seed does not give the same run. An object that may be in a set or a dict already must keep its hash.
+By default, Python hashes objects by address. A server that iterates over a set of connections would then use a
+different order in each run with the same seed. A *numbered* class uses `number` as its `__hash__` instead. An object
+that may already be in a set or dict must keep its hash.
 """
 
 import asyncio
@@ -33,11 +34,11 @@ SHARED: Final[tuple[Any, ...]] = (
     *(concurrent.futures.Future, threading.Thread, threading.Event, threading.Condition, threading.Semaphore),
     *(queue.Queue, queue.SimpleQueue),
 )
-"""Classes of Python's that programs like to have in sets."""
+"""Standard library classes whose instances programs often put in sets."""
 OF_PROGRAM: Final = "__simulated__"
 """The variable that marks a node's own copy of a module."""
 COLLECTED: Final = 1 << 14
-"""The flag of classes whose objects the garbage collector knows."""
+"""`Py_TPFLAGS_HAVE_GC`, the flag of classes whose instances the garbage collector tracks."""
 
 _by_address: Final = object.__hash__
 _of_method: Final[Any] = MethodType.__hash__
@@ -50,7 +51,7 @@ _modules: Final[set[str]] = set()
 
 
 def number(thing: Any) -> int:
-    """A hash: how many objects of its class its node has hashed before it."""
+    """Hash an object by the order in which its node first hashed the instances of its class."""
     known = _numbers.get(id(thing))
     if known is not None:
         return known[1]
@@ -67,16 +68,16 @@ def number(thing: Any) -> int:
 
 
 def number_objects(module: ModuleType) -> None:
-    """Give this hash to the functions and classes that a module of the program defines, unless they have their own."""
+    """Number the functions and classes of one of the program's modules, unless they define their own hash."""
     vars(module)[OF_PROGRAM] = True
     for kind in _classes_in(module, module.__name__, ""):
         _number_class(kind)
 
 
 def number_library(name: str, *, grown: bool = False) -> None:
-    """The same for an installed package and all packages that it uses. `grown`: more of it was loaded just now.
+    """Number the classes of an installed package and its dependencies. `grown` means that more of it was imported.
 
-    Libraries outlive the run, so their classes stay numbered, and their present objects keep their addresses.
+    Libraries outlive the run, so their classes stay numbered, and existing instances keep their address-based hashes.
     """
     package = name.partition(".")[0]
     if package in _packages and not grown:
@@ -98,7 +99,7 @@ def number_library(name: str, *, grown: bool = False) -> None:
 
 
 def install() -> None:
-    """Have objects of Python's own classes, and the program's functions, hash by number as well."""
+    """Number the classes in `SHARED`, and the program's functions."""
     for thread in threading.enumerate():
         _remember(thread, _by_address(thread))
     for kind in SHARED:
@@ -108,32 +109,32 @@ def install() -> None:
 
 
 def remove() -> None:
-    """Leave these classes as they were."""
+    """Undo `install`."""
     for kind in (*SHARED, FunctionType, partial):
         set_attribute(kind, "__hash__", None)
     set_attribute(MethodType, "__hash__", _of_method)
 
 
-def _remember(thing: Any, value: int) -> int:
-    place, numbers = id(thing), _numbers
-    numbers[place] = weakref.ref(thing, lambda _: numbers.pop(place, None)), value
+def _remember(instance: Any, value: int) -> int:
+    address, numbers = id(instance), _numbers
+    numbers[address] = weakref.ref(instance, lambda _: numbers.pop(address, None)), value
     return value
 
 
 def _hidden_hash(kind: type, numbered: Container[int] = ()) -> Any:
-    """The hash that `number` hides: a numbered class may be mixed into one that hashes by value, such as `str`."""
-    found = hidden = _by_address
+    """Return the `__hash__` that `number` shadows, such as that of `str` if a numbered class is mixed into it."""
+    inherited = hidden = _by_address
     for base in reversed(kind.__mro__):
-        own = vars(base).get("__hash__", found)
+        own = vars(base).get("__hash__", inherited)
         if own is number or id(base) in numbered:
-            hidden = found
+            hidden = inherited
         else:
-            found = own
+            inherited = own
     return hidden
 
 
 def _of_callable(callable: Any) -> int:
-    """The hash of a function, a bound method or a partial function. Those of libraries keep their addresses."""
+    """Hash a function, bound method or partial. Those of libraries keep their default hash."""
     if type(callable) is not MethodType:
         return number(callable) if _is_nodes(callable) else _by_address(callable)
     if not _is_nodes(callable):
@@ -144,7 +145,7 @@ def _of_callable(callable: Any) -> int:
 
 
 def _is_nodes(callable: Any) -> bool:
-    """Whether a node must have made it."""
+    """Return whether the callable must have been created by a node."""
     if type(callable) is MethodType:
         return issubclass(type(callable.__self__), SHARED) or _is_nodes(callable.__func__)
     if issubclass(type(callable), partial):
@@ -153,13 +154,14 @@ def _is_nodes(callable: Any) -> bool:
 
 
 def _number_class(kind: Any) -> None:
-    if kind.__hash__ is _by_address and not vars(kind).get("_is_protocol"):  # a protocol would ask for the method
+    # On a protocol, `__hash__` would become a required member.
+    if kind.__hash__ is _by_address and not vars(kind).get("_is_protocol"):
         with suppress(TypeError):  # it is written in C
             type.__setattr__(kind, "__hash__", number)
 
 
 def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
-    """The classes that a module or a class defines, with the classes in them."""
+    """Yield the classes that a module or class defines, including nested ones."""
     for name, kind in [*vars(holder).items()]:
         if issubclass(type(kind), type) and vars(kind).get("__module__") == module:
             yield kind
@@ -168,13 +170,13 @@ def _classes_in(holder: Any, module: str, prefix: str) -> Iterator[Any]:
 
 
 def _is_plain(kind: Any) -> bool:
-    """Whether it hashes by address, and none of its subclasses inherits another hash."""
+    """Return whether a class hashes by address, and none of its subclasses inherits a different hash."""
     heirs = (heir for heir in type.__subclasses__(kind) if "__hash__" not in vars(heir))
     return kind.__hash__ is _by_address and all(map(_is_plain, heirs))
 
 
 def _new_modules() -> Iterator[ModuleType]:
-    """The loaded modules of the packages that were not yet numbered. Packages that they refer to are added."""
+    """Yield the loaded library modules that are not numbered yet, following references to other packages."""
     while names := [
         name
         for name in sys.modules.keys() - _modules
@@ -188,23 +190,23 @@ def _new_modules() -> Iterator[ModuleType]:
 
 
 def _home_of(value: Any) -> object:
-    """The name of a module, or of the module that defines a class or a function."""
+    """Return a module's name, or the name of the module that defines a class or function."""
     if type(value) is ModuleType:
         return vars(value).get("__name__")
     return value.__module__ if issubclass(type(value), type | FunctionType) else ""
 
 
 def _objects_of(kinds: dict[int, Any]) -> list[Any]:
-    """All objects of these classes and of their subclasses."""
-    wanted, left = set(), [*kinds.values()]
-    while left:
-        kind = left.pop()
-        if id(kind) not in wanted:
-            wanted.add(id(kind))
-            left += type.__subclasses__(kind)
+    """Return all instances of these classes and their subclasses."""
+    class_ids, pending = set(), [*kinds.values()]
+    while pending:
+        kind = pending.pop()
+        if id(kind) not in class_ids:
+            class_ids.add(id(kind))
+            pending += type.__subclasses__(kind)
     gc.unfreeze()  # the collector does not list frozen objects
     try:
-        return [thing for thing in gc.get_objects() if id(type(thing)) in wanted]
+        return [thing for thing in gc.get_objects() if id(type(thing)) in class_ids]
     finally:
         gc.freeze()
 

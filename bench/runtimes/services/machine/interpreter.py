@@ -1,6 +1,6 @@
-"""The global state of Python that each simulated process has for itself: modules, environment and event loop.
+"""The global interpreter state that is private to each simulated process: modules, environment and event loop.
 
-It is exchanged only when another node runs, or when the simulator returns to the bench.
+It is swapped only when a different node runs, or when the simulator returns to the runner.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ EVENTS: Final = vars(asyncio.events)
 
 
 class Interpreter:
-    """The state of one process. It has no modules of its own at first, so that it imports all of them anew."""
+    """The state of one process. It starts without private modules, so it imports its own copies."""
 
     __slots__ = ("_environment", "_loaded", "_modules", "_names", "_policy", "hooks", "loop")
 
@@ -26,7 +26,7 @@ class Interpreter:
         self._modules: dict[str, ModuleType] = {}
         self._names: tuple[str, ...] = ()
         self._loaded = 0
-        """The number of all modules when `_modules` was last known to be complete."""
+        """The size of `sys.modules` when `_modules` was last known to be complete."""
         self._environment: dict[Any, Any] = bench._environment.copy() if environment is None else environment
         self._policy: Any = None
         self.loop: Any = None
@@ -34,20 +34,20 @@ class Interpreter:
         """The running loop and the generator hooks of the main thread. For nodes, stand-ins record them (loop.py)."""
 
     def modules(self) -> dict[str, ModuleType]:
-        """The modules that it has imported so far, without the shared ones."""
+        """Return the private modules that this process has imported so far."""
         if _active is self and len(modules) != self._loaded:
             self.find_modules()
         return self._modules
 
     def find_modules(self) -> None:
-        """Look for its modules among the loaded ones. It must be active."""
+        """Rescan `sys.modules` for private modules. This interpreter must be active."""
         unknown = {name: modules[name] for name in [*filterfalse(SHARED.__contains__, modules)]}
         SHARED.update(name for name, module in unknown.items() if is_shared(module))
         self._modules = {name: module for name, module in unknown.items() if name not in SHARED}
         self._names, self._loaded = tuple(self._modules), len(modules)
 
     def activate(self) -> None:
-        """Save the state of the active process, and put this one in its place."""
+        """Save the active process's state, and swap this one in."""
         global _active
         old = _active
         if old is self:

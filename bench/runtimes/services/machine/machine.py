@@ -23,26 +23,26 @@ if TYPE_CHECKING:
     from .files import Files
 
 BOOTED: Final = 100_000 * 10**9
-"""What the monotonic clock shows when a run begins (nanoseconds): programs take it to be long past 0."""
+"""The monotonic clock at the start of a run (nanoseconds). Programs assume that it is far from 0."""
 LETTERS: Final = ascii_lowercase + digits
 BEGAN: Final = 1_767_225_600 * 10**9
-"""What the date is then: the first second of 2026."""
+"""The wall clock at the start of a run: 2026-01-01 00:00 UTC, in nanoseconds."""
 
 
 class Kernel(Context, Protocol):
-    """What the simulated world offers in addition to nodes that are services."""
+    """The additional `Context` methods that the simulator provides for services."""
 
     @property
     def uptime(self) -> int:
-        """The node's clock without its steps, nanoseconds."""
+        """The node's clock without its jumps, in nanoseconds."""
         ...
 
     def let_go(self) -> bool:
-        """Let what the handler has asked for leave now, before it goes on. False if the node did not survive that."""
+        """Release the handler's outputs now. Return False if that triggered a fault that killed the node."""
         ...
 
     def sync_only(self, keys: Collection[str]) -> None:
-        """Have what was written to its storage under these keys be durable before anything else leaves."""
+        """Make the writes to these storage keys durable before any later output is released."""
         ...
 
 
@@ -68,9 +68,9 @@ class PowerCut(BaseException):
 
 
 class Machine:
-    """One boot of a node. Once it is `dead`, nothing that its code still does has an effect.
+    """One boot of a node. Once it is `dead`, any of its code that still runs has no effect.
 
-    `failure` is what the run must end with, even if the program has caught the exception.
+    `failure` is the error that ends the run, even if the program has caught it.
     """
 
     __slots__ = ("__dict__", "clock", "dead", "failure", "files", "folder", "interpreter", "kernel", "left", "network")
@@ -90,74 +90,74 @@ class Machine:
         self.failure: Exception | None = None
         self.interpreter = Interpreter()
         self.folder: str | None = None
-        """Where its relative paths begin, if it has gone there."""
+        """The process's working directory, if it has its own."""
         self.left: str | None = None
-        """The working directory of the bench, while this process is in its own."""
+        """Splitbrain's working directory, saved while the process's own is current."""
         self.loggers = Loggers()
         self.files: Files | None = None
         """Its disk, if it has one."""
         self.assertions: AssertionFile | None = None
         """Only a server has one."""
         self.numbers: set[int] = set()
-        """The numbers of files that the program has opened, and closes itself."""
+        """The raw file descriptors that the program has opened, and must close itself."""
         self.temporary: TemporaryDirectory | None = None
-        """Where `tempfile` makes files, once it was asked to."""
+        """The directory for `tempfile`, created on first use."""
         self.hashed: dict[str, int] = {}
         """How many objects of each class it has hashed (hashes.py)."""
         self.held: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
         self.is_followed = False
-        """Whether the bench follows the lines that its program runs."""
+        """Whether line tracing is on."""
         self.loading = False
         """Whether it is in the middle of importing a library."""
         self.network: Any = None
         """Its network (network/network.py)."""
         self.scheduler: Any = None
-        """What runs its program (scheduler.py)."""
+        """The scheduler of its threads (scheduler.py)."""
         self.loops: dict[Any, Any] = {}
         """Its event loops, each with its selector."""
         self.signals = Signals()
         self.pools: dict[Any, Any] = {}
-        """For each pool that the program uses, the pool that has this node's threads."""
+        """Maps each thread pool that the program uses to the pool that has this node's threads."""
         self.thread_numbers, self.task_numbers = count(1), count(1)
         self.first_task: Any = None
-        """A weak reference to the task that it has made first."""
+        """A weak reference to its first task."""
         self.unhandled = ""
         """The first exception that ended one of its tasks and that asyncio only logged, with its line."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
         self._line = ""
         self.clock = BOOTED
-        """What the monotonic clock shows, nanoseconds."""
+        """The monotonic clock, in nanoseconds."""
         self.looked = 0
-        """The latest reading of the clocks that never show the same twice, on the scale of `clock`."""
+        """The latest reading of the strictly increasing clocks, on the scale of `clock`."""
 
     @property
     def date(self) -> int:
-        """What the clock on the wall shows, nanoseconds since 1970."""
+        """The wall-clock time, in nanoseconds since 1970."""
         return BEGAN + self.kernel.now
 
     def enter_folder(self) -> None:
-        """Go to its working directory, at the start of a handler."""
+        """Switch to the process's working directory, at the start of a handler."""
         self.left = getcwd()
         with suppress(OSError):
             chdir(self.folder or self.left)
 
     def go_to(self, change: Callable[[], None]) -> None:
-        """Have relative paths of this process begin where `change` goes."""
+        """Call `change`, such as a `chdir`, and adopt the result as this process's working directory."""
         before = getcwd()
         change()
         self.left = self.left or before
         self.folder = getcwd()
 
     def leave_folder(self) -> None:
-        """Go back to the bench's working directory, at the end of a handler."""
+        """Restore Splitbrain's working directory, at the end of a handler."""
         if self.left is not None:
             chdir(self.left)
             self.left = None
 
     def die(self) -> None:
-        """Lose power."""
+        """Mark the machine as dead, and release its files."""
         self.dead = True
         self.random = self.generator = random.Random(0)  # later draws must not change the next boot
         if self.assertions is not None:
@@ -174,16 +174,15 @@ class Machine:
             self.files.close()
 
     def sync(self, number: int | None) -> None:
-        """Have what was written to the file, or directory, of that number be durable before anything else leaves. What
-        was sent before has left.
+        """Release earlier outputs, and hold later ones until the file or directory with this number is durable.
 
         Raises PowerCut if the node is killed meanwhile.
         """
-        notes = self._disk().unsynced(number)
-        self._let_go().sync_only(notes)
+        keys = self._disk().unsynced(number)
+        self._let_go().sync_only(keys)
 
     def sync_all(self) -> None:
-        """The same for all files."""
+        """Sync all files, as `sync` does for one."""
         self._disk().written()
         self._let_go().storage.sync()
 
@@ -199,7 +198,7 @@ class Machine:
         return self.kernel
 
     def temporary_directory(self) -> str:
-        """Where `tempfile` makes files: a directory of this boot."""
+        """Return this boot's directory for `tempfile`."""
         with outside():
             if self.temporary is None:
                 self.temporary = TemporaryDirectory()
@@ -208,19 +207,19 @@ class Machine:
 
     @property
     def temporary_names(self) -> Iterator[str]:
-        """Names for files there, one after the other."""
+        """An endless, seeded sequence of temporary file names."""
         while True:
             yield "".join(self.random.choices(LETTERS, k=8))
 
     def print(self, text: str) -> None:
-        """Write to the node's log, once a line is whole."""
+        """Buffer text, and write each complete line to the node's log."""
         *lines, self._line = (self._line + text).split("\n")
         for line in lines:
             if not self.dead:
                 self.kernel.log(line)
 
     def fail(self, error: Exception) -> None:
-        """End the run with this error once the handler has ended; the first one counts."""
+        """End the run with this error after the handler, unless an earlier error is pending."""
         if self.failure is None and not self.dead:
             self.failure = error
 
@@ -230,12 +229,12 @@ class _Here(threading.local):
 
 
 here: Final = _Here()
-"""`here.machine` is the node whose code this thread runs just now; None: the bench's own."""
+"""`here.machine` is the node whose code this thread is running, or None for Splitbrain's own code."""
 
 
 @contextmanager
 def outside() -> Iterator[None]:
-    """Be the bench for a while, in the middle of a node's code."""
+    """Run a block as Splitbrain's own code, so that patched functions act on the real machine."""
     machine, here.machine = here.machine, None
     try:
         yield

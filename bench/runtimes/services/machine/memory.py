@@ -13,28 +13,28 @@ from typing import Any, Final
 from splitbrain.reports.events.values import unavailable
 
 DEEPEST: Final = 8
-"""How far inside data is looked for."""
+"""The maximum nesting depth to copy."""
 
 _DIRECTORY: Final = re.compile(r"\S*/splitbrain-\d+/[\w-]+/")
-"""The temporary folder of a run, which has another name each time."""
+"""Matches a run's temporary folder, whose name differs in each run."""
 _PLAIN: Final = (int, float, str, bytes, type(None), Enum)
 
 
 def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
-    """A copy of the data, by the names under which it is found. `main` is the coroutine that runs, if there is one."""
+    """Return a copy of the program's data, by variable name. `main` is its main coroutine, if any."""
     own, seen = frozenset(modules), set[int]()
-    found: dict[str, object] = {}
-    for space in (*map(vars, modules.values()), *_at_hand(main, own)):
-        for name, value in space.items():
+    variables: dict[str, object] = {}
+    for namespace in (*map(vars, modules.values()), *_at_hand(main, own)):
+        for name, value in namespace.items():
             if not name.startswith("__"):
                 copied = _copy(value, own, seen, ())
                 if copied is not _LEFT_OUT:
-                    found[name] = copied
-    return found
+                    variables[name] = copied
+    return variables
 
 
 def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]:
-    """The variables of a coroutine that waits, and of those that it waits for, in the `own` modules."""
+    """Yield the locals of each frame in a coroutine's await chain that belongs to the `own` modules."""
     while (frame := getattr(coroutine, "cr_frame", None)) is not None:
         if frame.f_globals.get("__name__") in own:
             yield frame.f_locals
@@ -77,8 +77,8 @@ def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tupl
     else:
         return _LEFT_OUT
     copies = ((name, _copy(each, own, seen, ancestors)) for name, each in items)
-    kept = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
-    return kept if kept or not items else _LEFT_OUT
+    result = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
+    return result if result or not items else _LEFT_OUT
 
 
 def _attributes(value: Any) -> Iterator[tuple[str, Any]]:

@@ -1,4 +1,4 @@
-"""Tells the program's modules, of which each node has a copy, from Python and the libraries, which all share."""
+"""Distinguishes the program's modules, which each node imports separately, from the shared libraries."""
 
 import os
 import sysconfig
@@ -19,7 +19,7 @@ SHARED: Final[set[str]] = set()
 
 
 def name_service(module: str) -> None:
-    """Each node is to have its own copy of this module, and of all others of its package."""
+    """Give each node its own copy of this module's whole top-level package."""
     package = module.partition(".")[0]
     if package not in _services:
         _services.add(package)
@@ -28,20 +28,20 @@ def name_service(module: str) -> None:
 
 
 def named_services() -> frozenset[str]:
-    """The top-level packages that `name_service` was given."""
+    """Return the top-level packages registered with `name_service`."""
     return frozenset(_services)
 
 
 def is_shared(module: ModuleType) -> bool:
-    """Whether all nodes have the same one: it is Python's, or belongs to an installed library."""
-    space = getattr(module, "__dict__", {})
-    places = (space.get("__file__"), *(space.get("__path__") or ()))
-    return is_library(str(space.get("__name__")), next((str(place) for place in places if place), ""))
+    """Return whether all nodes share the module, as they do the standard library and installed packages."""
+    namespace = getattr(module, "__dict__", {})
+    paths = (namespace.get("__file__"), *(namespace.get("__path__") or ()))
+    return is_library(str(namespace.get("__name__")), next((str(path) for path in paths if path), ""))
 
 
 @cache
 def is_library(name: str, place: str) -> bool:
-    """Whether a module of that name, from that file or folder, is no part of the program."""
+    """Return whether a module is outside the program. `place` is its file or folder."""
     package = name.partition(".")[0]
     if package in _services or package == SDK:
         return False
@@ -55,7 +55,7 @@ def is_library(name: str, place: str) -> bool:
 
 
 def code_of(get_code: Callable[[Any, str], Any], loader: Any, name: str) -> Any:
-    """The code of a module, which is the same for all nodes."""
+    """Return a module's code object, which is cached for all nodes."""
     key = loader.path, os.stat(loader.path).st_mtime_ns
     if key not in _codes:
         _codes[key] = get_code(loader, name)

@@ -11,26 +11,26 @@ from typing import Final
 from .modules import OURS, SDK, is_shared
 
 SOURCES: Final = (b"getrandom", b"getentropy", b"/dev/urandom", b"arc4random", b"RAND_bytes", b"random_device")
-"""The names under which native code finds the machine's randomness."""
+"""Strings in a native extension that suggest that it uses the machine's randomness."""
 FOREIGN_CALLS: Final = {"ctypes", "cffi"}
 """With these a program can call any native code."""
 
 
 def unseeded(imports: Iterable[str]) -> tuple[str, ...]:
-    """The packages with such code among these modules and the packages that they use."""
+    """Return the packages, among these imports and their dependencies, that may use unseeded native randomness."""
     packages = {name.partition(".")[0] for name in imports}
     drawing = {package for package, draws, _ in _libraries(packages) if draws}
     return tuple(sorted(drawing | (packages & FOREIGN_CALLS)))
 
 
 def with_assertions(imports: Iterable[str]) -> list[str]:
-    """The packages that use the SDK for assertions, although all nodes share them."""
+    """Return the shared packages that use the assertion SDK, which needs a separate copy per node."""
     packages = {name.partition(".")[0] for name in imports}
     return sorted(package for package, _, used in _libraries(packages) if SDK in used)
 
 
 def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
-    """Each shared package among these and those that they use, with the result of `_inspect`."""
+    """Yield each shared package among these and their dependencies, with the result of `_inspect`."""
     waiting, seen = packages, {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
     while waiting := waiting - seen:
         package = waiting.pop()
@@ -43,7 +43,7 @@ def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
 
 @cache
 def _inspect(package: str, loaded: int) -> tuple[bool, set[str]]:
-    """Whether a package has such code, and the packages that it uses, while so many modules are `loaded`."""
+    """Return whether a package uses native randomness, and its dependencies. `loaded` only invalidates the cache."""
     modules = [module for name, module in [*sys.modules.items()] if name.partition(".")[0] == package]
     spaces = [getattr(module, "__dict__", {}) for module in modules]
     used = set()

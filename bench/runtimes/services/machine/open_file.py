@@ -10,9 +10,9 @@ BLOCK: Final = 4096
 
 
 class OpenFile:
-    """A file that was opened to be written to. `content` is what is noted of it.
+    """A file that is open for writing. `content` is its last logged content, and `end` is a file descriptor.
 
-    Once that is noted, the file is dated by the clock of the node. What is written next has a real date, and is seen.
+    After each check, the file's mtime is set to the node's time. The next write sets a real mtime, which reveals it.
     """
 
     def __init__(self, number: int, path: str, content: bytes) -> None:
@@ -22,34 +22,33 @@ class OpenFile:
         self._inode = fstat(self._end).st_ino
         self._seen: tuple[int, int] | None = None
         self._writers: dict[int, Callable[[], Any] | None] = {}
-        """Who has it open: the numbers under which it is, and the objects that close them, as far as there are any."""
+        """The file's descriptors, each with a weak reference to the object that owns it, if any."""
         self._synchronous: set[int] = set()
-        """Under which of these numbers each write is durable."""
+        """The descriptors whose writes are immediately durable."""
         self._holders: list[Callable[[], Any]] = []
-        """Who else may write to it, until they are `closed`."""
+        """Weak references to other objects that may write to the file until they are `closed`."""
         self._is_memory = False
 
     def open_as(self, end: int, writer: Any) -> None:
-        """It is open under this number, which `writer` closes, or the program itself (None)."""
+        """Register a descriptor. `writer` is the object that owns it, or None for a raw descriptor."""
         self._writers[end] = None if writer is None else weakref.ref(writer)
 
     def make_synchronous(self, end: int) -> None:
-        """What is written to it under this number is durable at once."""
+        """Mark a descriptor's writes as immediately durable."""
         self._synchronous.add(end)
 
     def is_synchronous(self, end: int) -> bool:
-        """Whether it is so."""
         return end in self._synchronous and self._is_here(end)
 
     def hold(self, holder: Any, *, as_memory: bool = False) -> None:
-        """It may be written to until `holder` is closed: as memory, without a date, or by a library."""
+        """Watch the file until `holder` is closed. `as_memory` is for a memory map, whose writes do not set mtime."""
         self._holders.append(weakref.ref(holder))
         self._is_memory = self._is_memory or as_memory
 
     def change(self, date: int, sure: bool) -> tuple[int, bytes, int] | None:
-        """What has changed since this was asked last: from where on, the bytes there, and the size of the file.
+        """Return the change since the last call as (offset, data, file size), or None.
 
-        Unless it must be `sure`, size and time of the last change decide whether there is something.
+        An unchanged size and mtime skip the comparison, unless `sure` is set or the file is memory-mapped.
         """
         status = fstat(self._end)
         size = status.st_size
@@ -75,19 +74,19 @@ class OpenFile:
 
     @property
     def stamp(self) -> tuple[int, int] | None:
-        """Its size and date if it has changes that are not noted yet, else None."""
+        """The file's size and mtime if it has unlogged changes, else None."""
         status = fstat(self._end)
         return None if (status.st_size, status.st_mtime_ns) == self._seen else (status.st_size, status.st_mtime_ns)
 
     @property
     def is_open(self) -> bool:
-        """Whether somebody may still write to it."""
+        """Whether any descriptor or holder can still write to the file."""
         if self._holders:
             self._holders = [holder for holder in self._holders if not getattr(holder(), "closed", True)]
         return bool(self._holders) or any(map(self._is_here, self._writers))
 
     def close(self) -> None:
-        """Stop looking at it, and close the objects by which it is open."""
+        """Stop watching the file, and close its writers."""
         close(self._end)
         for writer in self._writers.values():
             if writer is not None:
@@ -95,7 +94,7 @@ class OpenFile:
                     writer().close()
 
     def _is_here(self, end: int) -> bool:
-        """Whether it is still this file that is open under the number."""
+        """Return whether the descriptor still refers to this file."""
         try:
             writer = self._writers.get(end)
             if writer is not None and not getattr(writer(), "closed", True):

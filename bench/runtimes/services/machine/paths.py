@@ -10,15 +10,18 @@ from .unsupported import refuse
 
 
 def may_change(machine: Machine, path: Any, folder: int | None = None) -> str:
-    """The whole path, "" for one that nobody cares about. Raises ContractError outside of the node's directory."""
+    """Return the absolute path of a file in the node's directory, or "" for a writable but untracked path.
+
+    Temporary files, /dev/null and bytecode caches are untracked. Any other path raises ContractError.
+    """
     if machine.dead:
         raise OSError(EIO, "Input/output error")
-    whole = whole_path(path, folder)
-    if machine.files is not None and machine.files.owns(whole):
-        return whole
-    if machine.temporary is not None and whole.startswith(str(machine.temporary.path)):
+    absolute = whole_path(path, folder)
+    if machine.files is not None and machine.files.owns(absolute):
+        return absolute
+    if machine.temporary is not None and absolute.startswith(str(machine.temporary.path)):
         return ""
-    if whole == os.devnull or _is_compiled(whole):
+    if absolute == os.devnull or _is_compiled(absolute):
         return ""
     raise refuse(
         f"{os.fsdecode(path)!r} for writing",
@@ -27,7 +30,7 @@ def may_change(machine: Machine, path: Any, folder: int | None = None) -> str:
 
 
 def whole_path(path: Any, folder: int | None) -> str:
-    """The absolute path for a descriptor, or for a path that may be relative to the directory with number `folder`."""
+    """Return the absolute path for a descriptor or path. `folder` is an optional `dir_fd`."""
     if isinstance(path, int):
         return os.readlink(f"/proc/self/fd/{path}")
     name = os.fsdecode(path)
@@ -37,13 +40,13 @@ def whole_path(path: Any, folder: int | None) -> str:
 
 
 def _is_compiled(path: str) -> bool:
-    """Whether it is where Python, or a tool that changes what is imported, keeps compiled modules."""
-    elsewhere = sys.pycache_prefix
-    return "__pycache__" in path.split(os.sep) or (elsewhere is not None and path.startswith(elsewhere))
+    """Return whether the path is in a bytecode cache, to which Python and import hooks write."""
+    prefix = sys.pycache_prefix
+    return "__pycache__" in path.split(os.sep) or (prefix is not None and path.startswith(prefix))
 
 
 def own_path(machine: Machine, path: Any) -> Any:
-    """The path, with the real process in place of the node's process id below /proc. psutil looks there."""
+    """Redirect /proc/<simulated PID> to /proc/self, for libraries such as psutil."""
     if isinstance(path, str) and path.startswith("/proc/"):
         return f"{path}/".replace(f"/proc/{machine.process}/", "/proc/self/")[:-1]
     return path

@@ -12,7 +12,7 @@ from .modules import OURS, is_library
 
 
 def refuse(what: str, instead: str) -> ContractError:
-    """The error to raise. The run ends with it even if the program catches it."""
+    """Return the error for an unsupported operation. It ends the run even if the program catches it."""
     error = ContractError(f"{line_of(sys._getframe())} uses {what}, which is not simulated: {instead}")
     if here.machine is not None:
         here.machine.fail(error)
@@ -20,7 +20,7 @@ def refuse(what: str, instead: str) -> ContractError:
 
 
 def refused(what: str, instead: str) -> Callable[..., NoReturn]:
-    """A stand-in that refuses every call."""
+    """Return a stand-in that rejects every call."""
 
     def answer(*args: Any, **kwargs: Any) -> NoReturn:
         raise refuse(what, instead)
@@ -29,17 +29,17 @@ def refused(what: str, instead: str) -> Callable[..., NoReturn]:
 
 
 def line_of(frame: FrameType | None) -> str:
-    """The innermost line of the program in a stack; without one, that of a library, or else of Python."""
+    """Return the program's innermost line in a stack, falling back on a library's, then the standard library's."""
     libraries: list[str] = []
     python: list[str] = []
     while frame is not None:
         name = str(frame.f_globals.get("__name__"))
-        package, place = name.partition(".")[0], f"{frame.f_code.co_filename}:{frame.f_lineno}"
+        package, location = name.partition(".")[0], f"{frame.f_code.co_filename}:{frame.f_lineno}"
         if package in sys.stdlib_module_names:
-            python.append(place)
+            python.append(location)
         elif not is_library(name, frame.f_code.co_filename):
-            return place
+            return location
         elif package != OURS:
-            libraries.append(place)
+            libraries.append(location)
         frame = frame.f_back
     return (libraries or python or ["the program"])[0]

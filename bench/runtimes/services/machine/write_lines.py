@@ -12,10 +12,10 @@ class WriteLines:
         self.writes: dict[str, str] = {}
         self._line = ""
         self._changed: dict[int, tuple[object, str]] = {}
-        """For each file with changes that are not noted yet: its stamp, and the line that changed it last."""
+        """For each file with unlogged changes: its size and mtime, and the line that changed it last."""
 
     def at_line(self, line: str, files: Iterable[OpenFile]) -> None:
-        """The program goes on to another line. The last line has made all new changes in the open files."""
+        """Attribute new changes in the open files to the previous line, and make `line` the current one."""
         for file in files:
             stamp = file.stamp
             if stamp is not None and stamp != self._changed.get(file.number, (None,))[0]:
@@ -23,5 +23,5 @@ class WriteLines:
         self._line = line
 
     def noted(self, key: str, number: int) -> None:
-        """A change of the file or directory with this number has got its key in the storage."""
+        """Assign a source line to the new log entry `key`, which changes the file or directory `number`."""
         _, self.writes[key] = self._changed.pop(number, (None, self._line))

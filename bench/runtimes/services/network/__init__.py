@@ -1,1 +1,1 @@
-"""The simulated network, as asyncio and sockets know it."""
+"""The simulated network behind the socket and asyncio APIs."""

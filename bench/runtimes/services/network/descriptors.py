@@ -18,7 +18,7 @@ from .polling import number_of
 
 
 class RawFile(io.RawIOBase):
-    """Stands for `io.FileIO`, which only takes the descriptors of this machine."""
+    """Replaces `io.FileIO`, which accepts only real file descriptors."""
 
     def __init__(self, network: Network, number: int, mode: str, closefd: bool) -> None:
         self._closes = False
@@ -54,7 +54,7 @@ class RawFile(io.RawIOBase):
 
 
 def scatter(data: bytes, buffers: Any) -> int:
-    """Fill the buffers with the data, one after the other. Returns its length."""
+    """Copy data into the buffers in order, and return the number of bytes copied."""
     source = io.BytesIO(data)
     return sum(source.readinto(buffer) for buffer in buffers)
 
@@ -101,18 +101,18 @@ def _ioctl(end: Endpoint, request: int, argument: Any = 0, mutate: bool = True) 
     return 0
 
 
-def _or_real(module: ModuleType, answers: dict[str, Callable[..., Any]]) -> dict[str, Any]:
-    """Stand-ins that call an answer with the endpoint of a simulated descriptor, and the real function for others."""
+def _or_real(module: ModuleType, handlers: dict[str, Callable[..., Any]]) -> dict[str, Any]:
+    """Build stand-ins that call a handler with a simulated descriptor's endpoint, or else the real function."""
 
-    def either(real: Callable[..., Any], answer: Callable[..., Any]) -> Callable[..., Any]:
+    def either(real: Callable[..., Any], handler: Callable[..., Any]) -> Callable[..., Any]:
         def function(machine: Machine, fd: Any, *args: Any, **kwargs: Any) -> Any:
             if fd == -1 or number_of(fd) < NUMBERS:
                 return real(fd, *args, **kwargs)
-            return answer(machine.network.behind(number_of(fd)), *args)
+            return handler(machine.network.behind(number_of(fd)), *args)
 
         return function
 
-    return {name: either(getattr(module, name), answer) for name, answer in answers.items()}
+    return {name: either(getattr(module, name), handler) for name, handler in handlers.items()}
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {

@@ -33,29 +33,29 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Ready = dict[int, tuple[SelectorKey, int]]
-"""The files of a selector that are ready, by their numbers, as `select` returns them."""
+"""A selector's ready files by descriptor, in the form that `select` returns."""
 
 READ, WRITE = EVENT_READ, EVENT_WRITE
 BOTH: Final = READ | WRITE
 
 NUMBERS: Final = 1 << 30
-"""The file numbers of sockets begin after this one, so that no real file has them."""
+"""Simulated descriptors are greater than this, so that they cannot collide with real ones."""
 WINDOW: Final = 256 * 1024
-"""So many bytes may be under way, or wait at the other end to be read."""
+"""The maximum bytes that may be in flight or unread at the receiver."""
 REPORTED: Final = WINDOW // 4
-"""After so many bytes the reader tells the writer that there is room again."""
+"""The receiver sends a window update after reading this many bytes."""
 LONGEST: Final = 65_507
-"""Bytes in a datagram."""
+"""The maximum size of a datagram, in bytes."""
 POLLRDHUP: Final = 0x2000
 
 
 def os_error(number: int) -> OSError:
-    """The error of that number, as a system call gives it."""
+    """Return the OSError that a system call would raise for this errno."""
     return OSError(number, strerror(number))
 
 
 class Endpoint:
-    """Base of all. `ready` is what can be done without waiting."""
+    """The base class of sockets and pipes. `ready` is the mask of operations (READ, WRITE) that would not block."""
 
     __slots__ = ("__dict__", "error", "network", "ready", "watches")
 
@@ -71,11 +71,11 @@ class Endpoint:
         self.family = family
         self.ready = 0
         self.watches: list[tuple[Ready, int, int, SelectorKey]] = []
-        """For each selector that has it: the selector's ready files, its number, the wanted events, and its key."""
+        """For each selector that watches it: (the selector's ready files, descriptor, event mask, key)."""
         self.numbers = 0
-        """How many files of the process it is."""
+        """The number of descriptors that refer to it."""
         self.error = 0
-        """What has gone wrong, until somebody asks."""
+        """The pending errno, as in SO_ERROR, or 0."""
         self.blocking = True
         self.options: dict[tuple[int, int], bytes] = {}
         self.address: Any = None
@@ -83,7 +83,7 @@ class Endpoint:
 
     @property
     def is_connected(self) -> bool:
-        """Whether `getpeername` has an answer."""
+        """Whether `getpeername` would succeed."""
         return self.remote is not None
 
     def has(self, option: int, level: int = SOL_SOCKET) -> bool:
@@ -91,12 +91,12 @@ class Endpoint:
         return any(self.options.get((level, option), b""))
 
     def events(self) -> int:
-        """The events that `poll` reports."""
+        """Return the event mask that `poll` reports."""
         ready = self.ready
         return (POLLIN if ready & READ else 0) | (POLLOUT if ready & WRITE else 0) | (POLLERR if self.error else 0)
 
     def turn(self, ready: int) -> None:
-        """Be ready for this from now on, and tell whoever waits for it."""
+        """Set the readiness mask, and update the selectors that watch this endpoint."""
         self.ready = ready
         for files, number, wanted, key in self.watches:
             if ready & wanted:
@@ -105,7 +105,7 @@ class Endpoint:
                 del files[number]
 
     def unwatch(self, number: int, only: Ready | None = None) -> None:
-        """Take the file with this number out of one selector, given by its ready files, or out of all."""
+        """Remove a descriptor from all selectors, or from the one whose ready files are `only`."""
         watches, self.watches = self.watches, []
         for watch in watches:
             if watch[1] == number and (only is None or only is watch[0]):
@@ -150,17 +150,17 @@ class Endpoint:
         return sent
 
     def fail(self, number: int) -> None:
-        """Have whoever asks next be told of an error."""
+        """Set the pending error, and wake all waiters."""
         self.error = number
         self.turn(BOTH)
 
     def take_error(self) -> int:
-        """The number of what has gone wrong, which is forgotten with that, 0 for nothing."""
+        """Return and clear the pending errno, which is 0 if there is none."""
         error, self.error = self.error, 0
         return error
 
     def check(self) -> None:
-        """Raise what has gone wrong."""
+        """Raise and clear the pending error, if any."""
         if self.error:
             raise os_error(self.take_error())
 
@@ -169,7 +169,7 @@ class Endpoint:
         raise os_error(EOPNOTSUPP)
 
     def accept(self) -> "Stream":
-        """The connection that has come first."""
+        """Remove and return the oldest pending connection."""
         raise os_error(EOPNOTSUPP)
 
     def shutdown(self, how: int) -> None:
@@ -178,12 +178,12 @@ class Endpoint:
             raise os_error(ENOTCONN)
 
     def close(self) -> None:
-        """Nobody has it any more."""
+        """Release the endpoint after its last descriptor has been closed."""
         self.network.release(self)
 
 
 class Stream(Endpoint):
-    """One end of a connection, or what waits for connections. `tell` brings a segment to the other end."""
+    """One end of a connection, or a listening socket. `tell` sends a segment to the peer."""
 
     __slots__ = ("_come", "_ended", "_gone", "_open", "_read", "_under_way", "name", "peer", "written")
 
@@ -192,26 +192,26 @@ class Stream(Endpoint):
     def __init__(self, network: "Network", family: int, name: str = "") -> None:
         super().__init__(network, family)
         self.name = name
-        """Of the connection, "" for one within the node."""
+        """The connection's name, or "" for a connection within one node."""
         self.peer = ""
         """The node at its other end."""
         self.tell: Callable[[Segment], None] | None = None
-        self.ready = BOTH  # an unconnected socket has hung up, says Linux
+        self.ready = BOTH  # Linux reports an unconnected socket as hung up.
         self.connecting = False
         self.unconfirmed = False
         """Whether `connect` has returned EINPROGRESS, and has not been called again since."""
         self.arrived: deque[Stream] | None = None
-        """Who has connected and was not accepted yet, None unless it listens."""
+        """The accept queue, or None unless the socket is listening."""
         self.written: list[bytes] = []
-        """What has not been sent yet."""
+        """Data that has been written but not sent yet."""
         self._come: deque[bytes | memoryview] = deque()
         self._under_way = 0
         self._read = 0
-        """How many bytes were read of which the writer does not know yet."""
+        """The number of bytes read since the last window update."""
         self._open = False
         """Whether it can be written to."""
         self._ended = self._finished = self._gone = False
-        """Whether the other end has sent its last byte, whether this one has, and whether all is over."""
+        """Whether reading has been shut down, whether writing has, and whether the connection is closed or reset."""
 
     @property
     def is_connected(self) -> bool:
@@ -225,7 +225,7 @@ class Stream(Endpoint):
         """The number of bytes that can be read."""
         return sum(map(len, self._come))
 
-    # What the program does
+    # Calls from the program
 
     def listen(self) -> None:
         if self.tell is not None:
@@ -245,9 +245,9 @@ class Stream(Endpoint):
         return stream
 
     def recv(self, size: int) -> bytes:
-        """What has come, so many bytes at most."""
-        come = self._come
-        if not come:
+        """Remove and return up to `size` received bytes."""
+        received = self._come
+        if not received:
             if not self._ended:
                 self.check()
             if self._ended or self._gone:
@@ -256,10 +256,10 @@ class Stream(Endpoint):
             if self.tell is None:
                 raise os_error(ENOTCONN)
             raise os_error(EAGAIN)
-        data = come.popleft()
-        if come or len(data) > size or type(data) is memoryview:
+        data = received.popleft()
+        if received or len(data) > size or type(data) is memoryview:
             data = self._gathered(data, size)
-        if not come and not (self._ended or self.error):
+        if not received and not (self._ended or self.error):
             self.turn(self.ready & WRITE)
         self._read += len(data)
         if self._read >= REPORTED and not self._ended and self.tell is not None:
@@ -268,24 +268,24 @@ class Stream(Endpoint):
         return data
 
     def _gathered(self, data: bytes | memoryview, size: int) -> bytes:
-        parts, left = [data], size - len(data)
-        while self._come and left > 0:
+        parts, remaining = [data], size - len(data)
+        while self._come and remaining > 0:
             parts.append(self._come.popleft())
-            left -= len(parts[-1])
-        if left < 0:
+            remaining -= len(parts[-1])
+        if remaining < 0:
             last = memoryview(parts.pop())
-            parts.append(last[:left])
-            self._come.appendleft(last[left:])
+            parts.append(last[:remaining])
+            self._come.appendleft(last[remaining:])
         return b"".join(parts)
 
     def peek(self, size: int) -> bytes:
-        """The same, and leave it there."""
+        """Return up to `size` received bytes without removing them."""
         if not self._come:
             return self.recv(size)
         return b"".join(self._come)[:size]
 
     def send(self, data: Any) -> int:
-        """Take as much as there is room for, and say how much that is."""
+        """Buffer as much data as the window allows, and return the number of bytes accepted."""
         if not self._open:
             self.check()
             if self.connecting:
@@ -309,7 +309,7 @@ class Stream(Endpoint):
         return size
 
     def flush(self) -> None:
-        """Send what was written."""
+        """Send the buffered data as one segment."""
         written = self.written
         if written and self.tell is not None:
             self.tell(Data(self.name, b"".join(written)))
@@ -331,7 +331,7 @@ class Stream(Endpoint):
         self.turn(BOTH if self._ended else self.ready | WRITE)
 
     def close(self) -> None:
-        """A reset tells the other end that what it has sent will never be read."""
+        """Close the stream. Unread data, a pending connect or a zero SO_LINGER causes a reset instead of a FIN."""
         super().close()
         self._stop_listening()
         if self.tell is None or self._gone:
@@ -352,24 +352,24 @@ class Stream(Endpoint):
         self.arrived = None
 
     def reset(self) -> None:
-        """Break the connection off."""
+        """Abort the connection with a reset."""
         if self.tell is not None and not self._gone:
             self.flush()
             self.tell(Rst(self.name))
         self._gone, self._open = True, False
         self.network.forget(self)
 
-    # What the network does
+    # Calls from the network
 
     def arrive(self, stream: "Stream") -> None:
-        """Somebody has connected."""
+        """Add an incoming connection to the accept queue."""
         assert self.arrived is not None
         stream.options = self.options.copy()
         self.arrived.append(stream)
         self.turn(READ)
 
     def take(self, segment: Segment) -> None:
-        """Take in what has come."""
+        """Process a segment from the peer."""
         if type(segment) is Data:
             if not self._gone:
                 self._come.append(segment.data)
@@ -389,18 +389,18 @@ class Stream(Endpoint):
             self._broken()
 
     def connected(self) -> None:
-        """The connection stands."""
+        """Mark the connection as established."""
         self.connecting = self._finished = self._gone = False
         self._open = True
         self.turn(WRITE)
 
     def _broken(self) -> None:
-        """The other end knows of no such connection, or no longer."""
+        """Handle a refusal or reset by the peer."""
         error = ECONNREFUSED if self.connecting else EPIPE if self._ended else ECONNRESET
         if self.connecting:
             self.tell = None
         elif error == EPIPE and self.family == AF_UNIX:
-            error = 0  # the other end was closed in good order
+            error = 0  # The peer closed normally.
         self.connecting = self._open = False
         self._finished = self._gone = True
         self.network.forget(self)
@@ -427,7 +427,7 @@ class Datagrams(Endpoint):
         return len(self._come[0][0]) if self._come else 0
 
     def recvfrom(self, peek: bool = False) -> tuple[bytes, Any]:
-        """The datagram that has come first, and its source."""
+        """Return the oldest queued datagram and its source address."""
         self.check()
         if not self._come:
             raise os_error(EAGAIN)
@@ -459,7 +459,7 @@ class Datagrams(Endpoint):
         return len(data)
 
     def arrive(self, data: bytes, source: Any) -> None:
-        """Take in a datagram, unless there is no room for it."""
+        """Queue a datagram, or drop it if the receive buffer is full."""
         if self._size + len(data) <= WINDOW:
             self._come.append((data, source))
             self._size += len(data)

@@ -1,4 +1,4 @@
-"""Looks up the names of the simulated network for a node."""
+"""Resolves host names in the simulated network."""
 
 import socket
 from socket import AF_INET6, AI_ADDRCONFIG, AI_NUMERICHOST, AI_PASSIVE, AI_V4MAPPED, getaddrinfo  # the real one
@@ -10,21 +10,21 @@ from ..machine.unsupported import refuse
 
 
 def node_at(machine: Machine, host: Any) -> str:
-    """The node of that name or address. There are no others, and who asks for one is told so."""
+    """Return the node with this name or address. An unknown host ends the run, unless it is under `.invalid`."""
     name = host.decode() if isinstance(host, bytes) else str(host or "")
-    found = machine.addresses.find(name, machine.name)
+    node = machine.addresses.find(name, machine.name)
     if name.endswith(".invalid"):  # such names exist nowhere (RFC 6761)
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
-    if found is None:
-        there = ", ".join(machine.addresses.servers)
-        raise refuse(f"the host {name!r}", f"the simulated network has {there} and no other hosts")
-    return found
+    if node is None:
+        servers = ", ".join(machine.addresses.servers)
+        raise refuse(f"the host {name!r}", f"the simulated network has {servers} and no other hosts")
+    return node
 
 
 def look_up(
     machine: Machine, host: Any, port: Any, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
 ) -> list[tuple[Any, ...]]:
-    """As `getaddrinfo`. Names have addresses of IPv4. The real function only gets numbers, so it asks nobody."""
+    """Replace `getaddrinfo`. Node names resolve to IPv4. The real function gets only numeric hosts, so uses no DNS."""
     name = host.decode() if isinstance(host, bytes) else host
     if not name and family != AF_INET6 and (name is not None or port is not None):
         name = "0.0.0.0" if flags & AI_PASSIVE else "127.0.0.1"
@@ -32,8 +32,8 @@ def look_up(
         try:
             parsed(name)
         except ValueError:
-            own = "::1" if family == AF_INET6 else "127.0.0.1"
-            name = own if name == "localhost" else machine.addresses.of(node_at(machine, name))
+            loopback = "::1" if family == AF_INET6 else "127.0.0.1"
+            name = loopback if name == "localhost" else machine.addresses.of(node_at(machine, name))
             flags |= AI_V4MAPPED
     with outside():
         return getaddrinfo(name or None, port, family, type, proto, flags & ~AI_ADDRCONFIG | AI_NUMERICHOST)

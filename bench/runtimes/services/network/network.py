@@ -1,4 +1,4 @@
-"""The network stack of one boot of a node: ports, connections and file numbers.
+"""The network stack of one boot of a node: ports, connections and file descriptors.
 
 Data between two sockets of one node arrives at once. Data for other nodes travels in messages (segments.py).
 """
@@ -21,16 +21,16 @@ from .endpoints import NUMBERS, Datagrams, Endpoint, Stream, os_error
 from .names import node_at
 
 EPHEMERAL: Final = 32768
-"""From here on ports are given to whoever asks for none."""
+"""The first port of the ephemeral range."""
 LOOPBACK: Final = "127.0.0.1"
 ANY_ADDRESS: Final = "0.0.0.0"
 
 Address = tuple[str, int]
-"""Host and port. A host is an address of IPv4, whatever the family of the socket."""
+"""(host, port). The host is an IPv4 address, regardless of the socket's family."""
 
 
 class Network:
-    """`connections` are those with other nodes, by name."""
+    """A node's sockets. `connections` has its streams to other nodes, by connection name."""
 
     __slots__ = ("__dict__", "connections", "written")
 
@@ -38,40 +38,40 @@ class Network:
         self.machine = machine
         self.connections: dict[str, Stream] = {}
         self.written: list[Stream] = []
-        """Connections in which something was written that has not been sent."""
+        """The streams with buffered data to send."""
         self.files: dict[int, Endpoint] = {}
-        """The open sockets and pipes by their numbers."""
+        """The open sockets and pipes, by descriptor."""
         self._last = NUMBERS
         self._bound: dict[tuple[int, int], list[Endpoint]] = {}
-        """Who has a port, by the type of socket and the port."""
+        """The bound sockets, by (socket type, port)."""
         self._paths: dict[Any, Endpoint] = {}
-        """Unix sockets by what their file is."""
+        """The bound Unix sockets, by (device, inode) or abstract name."""
         self._connected = 0
         self.visitors: set[str] = set()
         """The nodes whose connections or datagrams have reached a socket."""
         self.misaddressed: Callable[[str], None] = lambda _: None
-        """Is told when a connection or a datagram fails because the program has used the loopback address."""
+        """Called when a connection or datagram fails because the program used the loopback address."""
         self.default_timeout: float | None = None
         """The timeout of new sockets in seconds."""
 
     # Files
 
     def file(self, endpoint: Endpoint) -> int:
-        """A new number for it among the files of the process."""
+        """Allocate a descriptor for the endpoint."""
         self._last += 1
         self.files[self._last] = endpoint
         endpoint.numbers += 1
         return self._last
 
     def behind(self, number: int) -> Endpoint:
-        """What has that number. Raises OSError if nothing has."""
+        """Return a descriptor's endpoint. Raise OSError (EBADF) if it is not open."""
         try:
             return self.files[number]
         except KeyError:
             raise os_error(EBADF) from None
 
     def close(self, number: int) -> None:
-        """Close a file; with its last number the endpoint is closed as well."""
+        """Close a descriptor, and its endpoint too if no other descriptor refers to it."""
         if self.machine.dead:
             return
         endpoint = self.behind(number)
@@ -84,7 +84,7 @@ class Network:
     # Ports
 
     def bind(self, endpoint: Endpoint, address: Any) -> None:
-        """Give it an address of this node."""
+        """Bind an endpoint to a local address."""
         if endpoint.address is not None:
             raise os_error(EINVAL)
         if endpoint.family == AF_UNIX:
@@ -107,7 +107,7 @@ class Network:
         endpoint.listen()
 
     def _claim(self, endpoint: Endpoint, host: str, port: int) -> None:
-        """Raise OSError if another socket keeps this one from having the address."""
+        """Raise OSError (EADDRINUSE) if the address conflicts with another socket's."""
         for other in self._bound.get((endpoint.kind, port), ()):
             pair = endpoint, other
             overlaps = other.address[0] == host or ANY_ADDRESS in (other.address[0], host)
@@ -118,31 +118,31 @@ class Network:
                 raise os_error(EADDRINUSE)
 
     def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
-        place = _place(path)
-        if isinstance(place, str):
-            may_change(self.machine, place)
+        key = _place(path)
+        if isinstance(key, str):
+            may_change(self.machine, key)
             try:
-                os.mknod(place, 0o140777)  # a socket, as it is seen by whoever looks into the directory
+                os.mknod(key, 0o140777)  # Create a socket file, so that directory listings show it.
             except FileExistsError:
                 raise os_error(EADDRINUSE) from None
-            place = _file(place)
-        if place in self._paths:
+            key = _file(key)
+        if key in self._paths:
             raise os_error(EADDRINUSE)
-        self._paths[place] = endpoint
+        self._paths[key] = endpoint
         endpoint.address = path
 
     def release(self, endpoint: Endpoint) -> None:
-        """Its addresses are free again."""
+        """Free the endpoint's port, path and connection name."""
         if isinstance(endpoint, Stream):
             self.forget(endpoint)
         key = endpoint.kind, endpoint.address[1] if type(endpoint.address) is tuple else 0
         if endpoint in self._bound.get(key, ()):
             self._bound[key].remove(endpoint)
         if self._paths:
-            self._paths = {place: each for place, each in self._paths.items() if each is not endpoint}
+            self._paths = {file_id: each for file_id, each in self._paths.items() if each is not endpoint}
 
     def forget(self, stream: Stream) -> None:
-        """A connection with another node is over, as far as this one is concerned."""
+        """Remove a stream from this node's connection table."""
         self.connections.pop(stream.name, None)
 
     def _free_port(self, kind: int) -> int:
@@ -153,18 +153,18 @@ class Network:
                 return port
 
     def _who(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
-        """Who has that address: of several, the one that is connected to the sender, or else the first."""
+        """Return the socket that receives at an address, preferring an IPv4 listener or a connected UDP socket."""
         hosts = (host, ANY_ADDRESS, LOOPBACK) if port in self.machine.addresses.ports else (host, ANY_ADDRESS)
-        there = [each for each in self._bound.get((kind, port), ()) if each.address[0] in hosts]
+        candidates = [each for each in self._bound.get((kind, port), ()) if each.address[0] in hosts]
         if kind == SOCK_STREAM:
-            return min(filter(_listens, there), key=lambda each: each.family == AF_INET6, default=None)
-        there = [each for each in there if each.remote in (None, remote)]
-        return max(there, key=lambda each: each.remote is not None, default=None)
+            return min(filter(_listens, candidates), key=lambda each: each.family == AF_INET6, default=None)
+        candidates = [each for each in candidates if each.remote in (None, remote)]
+        return max(candidates, key=lambda each: each.remote is not None, default=None)
 
     # Addresses
 
     def resolve(self, address: Any) -> Address:
-        """The host as an address of IPv4, and the port."""
+        """Validate a socket address, and convert it to an `Address`."""
         if not isinstance(address, tuple) or len(address) < 2 or not isinstance(address[0], str | bytes):
             raise TypeError(f"an address must be a tuple of a host and a port, not {address!r}")
         host, port = os.fsdecode(address[0]), index(address[1])
@@ -181,7 +181,7 @@ class Network:
         return str(getattr(number, "ipv4_mapped", None) or number), port
 
     def _node(self, host: str, port: int) -> str:
-        """The node at an address, "" for this one."""
+        """Return the name of the node at an address, or "" for this node."""
         if host in (LOOPBACK, ANY_ADDRESS) and (owner := self.machine.addresses.owner(port)):
             return "" if owner == self.machine.name else owner
         if host == self.machine.address or host == ANY_ADDRESS or host.startswith("127."):
@@ -191,7 +191,7 @@ class Network:
     # Connections
 
     def connect(self, stream: Stream, address: Any) -> None:
-        """Ask for a connection. It stands, or is refused, once the endpoint is ready to be written to."""
+        """Start a non-blocking connect. The stream becomes writable once it is established or refused."""
         stream.check()
         if stream.connecting:
             raise os_error(EALREADY)
@@ -235,7 +235,7 @@ class Network:
         raise os_error(EINPROGRESS)
 
     def associate(self, endpoint: Datagrams, address: Any) -> None:
-        """Have datagrams go to one address, and come from there only."""
+        """Connect a datagram socket, which sets its default destination and only accepted source."""
         if endpoint.family == AF_UNIX:
             _file(_place(address))
             endpoint.remote = address
@@ -249,24 +249,24 @@ class Network:
 
     def _join(self, stream: Stream, listener: Stream, source: Any) -> None:
         """Connect two sockets of this node."""
-        there = Stream(self, listener.family)
-        there.address, there.remote = stream.remote, source
-        _pair(stream, there)
-        listener.arrive(there)
+        accepted = Stream(self, listener.family)
+        accepted.address, accepted.remote = stream.remote, source
+        _pair(stream, accepted)
+        listener.arrive(accepted)
 
     def new_pair(self) -> tuple[Stream, Stream]:
-        """Two unix sockets that are connected to each other."""
+        """Create a connected pair of Unix sockets."""
         return _pair(Stream(self, AF_UNIX), Stream(self, AF_UNIX))
 
-    # What goes over the network
+    # Sending and receiving
 
     def send(self, peer: str, message: Message) -> None:
-        """Send; what a dead node's code sends goes nowhere."""
+        """Send a message to another node, unless this node is dead."""
         if not self.machine.dead:
             self.machine.kernel.send(peer, message)
 
     def flush(self) -> None:
-        """Send what was written."""
+        """Send the buffered data of all streams."""
         for stream in self.written:
             stream.flush()
         self.written.clear()
@@ -274,10 +274,10 @@ class Network:
     def post(self, endpoint: Datagrams, data: bytes, address: Any) -> None:
         """Send a datagram."""
         if endpoint.family == AF_UNIX:
-            there = self._paths.get(_file(_place(address)))
-            if not isinstance(there, Datagrams):
+            receiver = self._paths.get(_file(_place(address)))
+            if not isinstance(receiver, Datagrams):
                 raise os_error(ECONNREFUSED)
-            there.arrive(data, endpoint.address)
+            receiver.arrive(data, endpoint.address)
             return
         host, port = self.resolve(address)
         if not port:
@@ -292,9 +292,9 @@ class Network:
             return
         own = endpoint.address[0]
         source = (host if own == ANY_ADDRESS else own), endpoint.address[1]
-        there = self._who(SOCK_DGRAM, host, port, source)
-        if isinstance(there, Datagrams):
-            there.arrive(data, source)
+        receiver = self._who(SOCK_DGRAM, host, port, source)
+        if isinstance(receiver, Datagrams):
+            receiver.arrive(data, source)
             return
         self._nobody_at(host, port)
         if endpoint.remote:
@@ -309,7 +309,7 @@ class Network:
             self.misaddressed(f"listens only at {LOOPBACK}:{port}")
 
     def receive(self, source: str, segment: Segment) -> None:
-        """Take in what has come for a connection."""
+        """Pass a segment to its stream, or accept or reset an unknown connection."""
         stream = self.connections.get(segment.connection)
         if stream is not None:
             stream.take(segment)
@@ -334,28 +334,28 @@ class Network:
         self.visitors.add(source)
 
     def receive_datagram(self, source: str, datagram: Datagram) -> None:
-        """Take in a datagram, or the news that one has reached nobody."""
+        """Process an incoming datagram or a port-unreachable error."""
         addresses = self.machine.addresses
         sender = LOOPBACK if addresses.owner(datagram.source) == source else addresses.of(source), datagram.source
-        there = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
+        receiver = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
         if type(datagram) is Unreachable:
-            if there is not None and there.remote:
-                there.fail(ECONNREFUSED)
-        elif isinstance(there, Datagrams):
-            there.arrive(datagram.data, sender)
+            if receiver is not None and receiver.remote:
+                receiver.fail(ECONNREFUSED)
+        elif isinstance(receiver, Datagrams):
+            receiver.arrive(datagram.data, sender)
             self.visitors.add(source)
         else:
             self._nobody_outside(SOCK_DGRAM, datagram.port)
             self.send(source, refusal(datagram))  # type: ignore[arg-type]
 
     def end(self) -> None:
-        """The process was killed: its kernel closes what it had."""
+        """Close all descriptors, as the kernel does when a process is killed."""
         for number in [*self.files]:
             self.close(number)
 
 
 def _pair(one: Stream, other: Stream) -> tuple[Stream, Stream]:
-    """Have what is written to each of two streams come to the other."""
+    """Connect two streams directly to each other."""
     one.tell, other.tell = other.take, one.take
     one.connected()
     other.connected()
@@ -367,7 +367,7 @@ def _listens(endpoint: Endpoint | None) -> TypeGuard[Stream]:
 
 
 def shown(family: int, address: Any) -> Any:
-    """An address as sockets of a family tell it."""
+    """Convert an address to the form that sockets of this family report."""
     if address is None:
         return "" if family == AF_UNIX else shown(family, (ANY_ADDRESS, 0))
     if family != AF_INET6:
@@ -378,16 +378,16 @@ def shown(family: int, address: Any) -> Any:
 
 
 def _place(path: Any) -> str | bytes:
-    """The path of a unix socket, bytes for a name that is no file's."""
+    """Return a Unix socket's absolute path, or bytes for a name in the abstract namespace."""
     if isinstance(path, bytes) and path[:1] == b"\0":
         return path
     name = os.fsdecode(path)
     return name.encode() if name[:1] == "\0" else os.path.abspath(name)
 
 
-def _file(place: str | bytes) -> Any:
-    """What tells the file of a unix socket from others. Raises OSError if there is none."""
-    if isinstance(place, bytes):
-        return place
-    status = os.stat(place)
+def _file(path: str | bytes) -> Any:
+    """Return a Unix socket's abstract name or (device, inode). Raise OSError if its file does not exist."""
+    if isinstance(path, bytes):
+        return path
+    status = os.stat(path)
     return status.st_dev, status.st_ino

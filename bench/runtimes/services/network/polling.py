@@ -15,7 +15,7 @@ ALWAYS: Final = POLLERR | POLLHUP | POLLNVAL
 
 
 def watchable(machine: Machine, number: int) -> Endpoint:
-    """The socket or pipe with this number. Raises OSError if it is closed, and ContractError for a real file."""
+    """Return a descriptor's endpoint. Raise OSError if it is closed, and ContractError for a real file."""
     if number < NUMBERS:
         raise refuse("a selector for a terminal or another real file", "use a socket or `os.pipe`")
     endpoint: Endpoint = machine.network.behind(number)
@@ -38,7 +38,7 @@ def wait_for_files(machine: Machine, readers: Any, writers: Any, others: Any, ti
 
 
 class Poll:
-    """As the objects of `select.poll`."""
+    """A simulated `select.poll` object."""
 
     def __init__(self, machine: Machine) -> None:
         self._machine = machine
@@ -58,7 +58,7 @@ class Poll:
         del self._wanted[number_of(fd)]
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
-        """The numbers of the files that are ready, with their events. `timeout` is in milliseconds."""
+        """Wait for events, and return (descriptor, event mask) pairs. `timeout` is in milliseconds."""
         self._machine.scheduler.turn()
         self._machine.scheduler.wait(None if timeout is None or timeout < 0 else timeout / 1000, self._ready)
         return self._ready()
@@ -70,7 +70,7 @@ class Poll:
 
 
 class Epoll(Poll):
-    """Stands for `select.epoll` while nodes run. Closed files leave it by themselves."""
+    """Replaces `select.epoll` while nodes run. Closed descriptors are no longer reported."""
 
     closed = False
 

@@ -1,4 +1,4 @@
-"""The selector of event loops. Sockets keep its list of ready files up to date, so it never looks at them."""
+"""The selector for event loops. Sockets update its set of ready files themselves, so it never polls them."""
 
 import selectors
 from selectors import SelectorKey
@@ -39,12 +39,12 @@ class Selector(selectors._BaseSelectorImpl):
         return key
 
     def modify(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
-        if self._machine.dead:  # the kill has closed the file, and its transport is only now told
+        if self._machine.dead:  # The kill has already closed the file, and its transport is only now being aborted.
             return self.get_key(fileobj)
         return self.register(self.unregister(fileobj).fileobj, events, data)
 
     def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
-        """The files that are ready. If there is none, waits for one, at most `timeout` seconds."""
+        """Return the ready files, waiting up to `timeout` seconds if there are none."""
         scheduler, ready = self._scheduler, self._ready
         if timeout != 0 and not ready:
             scheduler.idle(None if timeout is None else scheduler.deadline(timeout), self._any_ready)

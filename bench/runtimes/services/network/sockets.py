@@ -21,12 +21,12 @@ ADDRESSES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
 
 
 class Socket(socket.socket):
-    """A socket without a file of this machine behind it."""
+    """A socket backed by a simulated endpoint instead of a real descriptor."""
 
     __slots__ = ("_end", "_kind", "_network", "_number", "_waits")
 
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
-        # Not the constructor of the class above, which would open a real one.
+        # Skip the base constructor, which would open a real socket.
         assert here.machine is not None
         self._closed, self._io_refs = False, 0
         self._network: Network = here.machine.network
@@ -106,7 +106,7 @@ class Socket(socket.socket):
         self._network.listen(self._end)
 
     def _accept(self) -> tuple[int, Any]:
-        """What `accept` makes a socket of."""
+        """Return the descriptor and peer address from which the inherited `accept` builds a socket."""
         stream = self._end.waiting(READ, self._end.accept, self._waits)
         return self._network.file(stream), shown(self.family, stream.remote)
 
@@ -128,7 +128,7 @@ class Socket(socket.socket):
         self._end.shutdown(how)
 
     def _real_close(self, *_: Any) -> None:
-        """What `close` does, once nothing reads from it as from a file."""
+        """Close the descriptor. The base class calls this once no `makefile` object uses the socket."""
         if self._number >= 0:
             number, self._number, self._end = self._number, -1, CLOSED
             self._network.close(number)
@@ -181,7 +181,7 @@ class Socket(socket.socket):
         return scatter(data, buffers), *rest  # type: ignore[return-value]
 
     def _destination(self, source: Any) -> list[tuple[int, int, bytes]]:
-        """The address at which a datagram from this source has arrived, if the program has asked for it."""
+        """Return a datagram's destination address as ancillary data, if a PKTINFO option is enabled."""
         host = self._end.address[0]
         if host == ANY_ADDRESS:
             host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
@@ -199,8 +199,8 @@ class Socket(socket.socket):
         return end.write(data, self._waits, flags)  # type: ignore[no-any-return]
 
     def sendall(self, data: Any, flags: int = 0) -> None:
-        left = memoryview(data).cast("B")
-        while left := left[self.send(left, flags) :]:
+        remaining = memoryview(data).cast("B")
+        while remaining := remaining[self.send(remaining, flags) :]:
             pass
 
     def sendto(self, data: Any, *where: Any) -> int:
@@ -228,7 +228,7 @@ def _room(buffer: Any, size: int) -> int:
 
 
 class _Closed:
-    """What a closed socket has behind it."""
+    """The endpoint of a closed socket. Any use raises EBADF."""
 
     def __getattr__(self, name: str, value: Any = None) -> Any:
         raise os_error(EBADF)

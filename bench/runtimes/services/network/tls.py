@@ -10,7 +10,7 @@ from ..machine.machine import Machine
 
 
 class Plain:
-    """What programs know as `ssl.SSLObject`: hands on what it is given, as it is."""
+    """A replacement for `ssl.SSLObject` that passes data through unchanged."""
 
     def __init__(
         self,
@@ -46,10 +46,10 @@ class Plain:
         return self._incoming.pending
 
     def do_handshake(self) -> None:
-        """Nothing: both agree."""
+        """Succeed immediately."""
 
     def unwrap(self) -> None:
-        """Nothing."""
+        """Do nothing, because there is no TLS session to shut down."""
 
     def version(self) -> str:
         return "TLSv1.3"
@@ -61,18 +61,18 @@ class Plain:
         return b"" if binary_form else {}
 
     def selected_alpn_protocol(self) -> None:
-        """None, so that HTTP is of version 1.1."""
+        """Return None, so that programs fall back on HTTP/1.1."""
 
     def get_channel_binding(self, cb_type: str = "tls-unique") -> None:
-        """None, as where there is none of this type."""
+        """Return None, meaning that no channel binding is available."""
 
     def compression(self) -> None:
-        """None."""
+        """Return None, meaning no compression."""
 
     def shared_ciphers(self) -> list[tuple[str, str, int]]:
         return [self.cipher()]
 
 
 def wrap_bio(machine: Machine, context: Any, *args: Any, **kwargs: Any) -> Plain:
-    """As `SSLContext.wrap_bio`, by which libraries speak TLS that do without asyncio's."""
+    """Replace `SSLContext.wrap_bio`, on which libraries build non-blocking TLS."""
     return Plain(context, *args, **kwargs)

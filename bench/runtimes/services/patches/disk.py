@@ -59,20 +59,21 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
 def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """As `os.open`."""
     if machine.assertions is not None and machine.assertions.is_named(path):
-        whole, path = "", machine.assertions.real_path()
+        tracked, path = "", machine.assertions.real_path()
     else:
-        whole = may_change(machine, path, dir_fd) if flags & CHANGES else ""
-    number = OPEN_NUMBER(path, flags & ~SYNCHRONOUS, mode, dir_fd=dir_fd)  # nobody waits for the disk of this machine
-    machine.numbers.add(number)
-    if whole and machine.files:
-        machine.files.opened(whole, number, None)
+        tracked = may_change(machine, path, dir_fd) if flags & CHANGES else ""
+    # Durability is simulated, so do not wait for the real disk.
+    descriptor = OPEN_NUMBER(path, flags & ~SYNCHRONOUS, mode, dir_fd=dir_fd)
+    machine.numbers.add(descriptor)
+    if tracked and machine.files:
+        machine.files.opened(tracked, descriptor, None)
         if flags & SYNCHRONOUS:
-            machine.files.make_synchronous(number)
-    return number
+            machine.files.make_synchronous(descriptor)
+    return descriptor
 
 
 def _close(machine: Machine, fd: int) -> None:
-    """As `os.close`. What a node has open is closed when it dies, and somebody else may have the number by then."""
+    """As `os.close`. A dead node's descriptors are already closed, and may have been reused."""
     if fd > NUMBERS:
         machine.network.close(fd)
     elif not machine.dead:
@@ -113,20 +114,20 @@ FLOCK: Final = fcntl.flock
 
 
 def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
-    """A function that writes to the file whose number it is given. Its fourth argument may ask for a durable write."""
+    """Build the stand-in for a function such as `os.write`. The flags of `pwritev` may request a durable write."""
 
-    def answer(machine: Machine, number: int, data: Any, *args: Any) -> Any:
-        if number in (1, 2) and real is WRITE:
+    def answer(machine: Machine, fd: int, data: Any, *args: Any) -> Any:
+        if fd in (1, 2) and real is WRITE:
             machine.print(bytes(data).decode(errors="replace"))
             return len(data)
         if machine.dead:
-            raise OSError(EIO, "Input/output error")  # the number may belong to another file by now
-        if number > NUMBERS:
-            return machine.network.behind(number).write(data if real is WRITE else b"".join(data))
-        result = real(number, data, *args)
+            raise OSError(EIO, "Input/output error")  # The descriptor may have been reused.
+        if fd > NUMBERS:
+            return machine.network.behind(fd).write(data if real is WRITE else b"".join(data))
+        result = real(fd, data, *args)
         files = machine.files
         if files is not None:
-            file = files.number_of(number) if len(args) > 1 and args[1] & DURABLY else files.synchronous(number)
+            file = files.number_of(fd) if len(args) > 1 and args[1] & DURABLY else files.synchronous(fd)
             if file is not None:
                 machine.sync(file)
         return result
@@ -150,7 +151,7 @@ def _sync(machine: Machine, fd: Any) -> None:
 
 
 def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1) -> Callable[..., Any]:
-    """A function whose first arguments, so many, are names of files that it changes."""
+    """Build the stand-in for a function that changes its first `paths` arguments. `note` records the change."""
 
     def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
@@ -169,7 +170,7 @@ def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1)
 
 
 def _moved_across(machine: Machine, files: Files, source: str, path: str) -> None:
-    """Note a move to or from the directory of `tempfile`, whose side is "". Content from there counts as synced."""
+    """Record a move to or from the temporary directory, whose path is "". Content moved in counts as synced."""
     if source:
         files.removed(source)
     elif path and os.path.isfile(path):
@@ -179,29 +180,29 @@ def _moved_across(machine: Machine, files: Files, source: str, path: str) -> Non
 
 
 def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
-    """As `os.mkdir`. To make what is there is an error that changes nothing."""
-    whole = whole_path(path, kwargs.get("dir_fd"))
-    if not os.path.lexists(whole):
-        may_change(machine, whole)
+    """As `os.mkdir`. An existing path just raises FileExistsError, even outside the node's directory."""
+    absolute = whole_path(path, kwargs.get("dir_fd"))
+    if not os.path.lexists(absolute):
+        may_change(machine, absolute)
     MKDIR(path, *args, **kwargs)
-    if machine.files and machine.files.owns(whole):
-        machine.files.made(whole)
+    if machine.files and machine.files.owns(absolute):
+        machine.files.made(absolute)
 
 
 def _link(machine: Machine, src: Any, dst: Any, **kwargs: Any) -> None:
     """As `os.link`."""
-    whole = may_change(machine, dst, kwargs.get("dst_dir_fd"))
+    tracked = may_change(machine, dst, kwargs.get("dst_dir_fd"))
     LINK(src, dst, **kwargs)
-    if whole and machine.files:
-        machine.files.linked(whole)
+    if tracked and machine.files:
+        machine.files.linked(tracked)
 
 
 def _symlink(machine: Machine, src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
     """As `os.symlink`."""
-    whole = may_change(machine, dst, kwargs.get("dir_fd"))
+    tracked = may_change(machine, dst, kwargs.get("dir_fd"))
     SYMLINK(src, dst, *args, **kwargs)
-    if whole and machine.files:
-        machine.files.pointed(os.fsdecode(src), whole)
+    if tracked and machine.files:
+        machine.files.pointed(os.fsdecode(src), tracked)
 
 
 MKDIR: Final = os.mkdir
@@ -210,7 +211,7 @@ SYMLINK: Final = os.symlink
 
 
 def _go(real: Callable[..., None]) -> Callable[..., None]:
-    """As `os.chdir`: the node alone goes there."""
+    """Build the stand-in for `os.chdir` or `os.fchdir`, which affects only the calling node."""
 
     def answer(machine: Machine, path: Any) -> None:
         machine.go_to(lambda: real(path))
@@ -219,23 +220,23 @@ def _go(real: Callable[..., None]) -> Callable[..., None]:
 
 
 def _nothing(files: Files, path: str) -> None:
-    """Nothing to note: content is looked at, and the rest is not kept over a restart."""
+    """Record nothing, because permissions and owners are not preserved across restarts."""
 
 
 def _utime(machine: Machine, path: Any, times: Any = None, *, ns: Any = None, **kwargs: Any) -> None:
     """As `os.utime`."""
-    whole = may_change(machine, path, kwargs.get("dir_fd"))
+    tracked = may_change(machine, path, kwargs.get("dir_fd"))
     UTIME(path, times, **({} if ns is None else {"ns": ns}), **kwargs)
-    if whole and machine.files:
+    if tracked and machine.files:
         date = ns[1] if ns else machine.date if times is None else round(times[1] * SECOND)
-        machine.files.date_as(whole, date)
+        machine.files.date_as(tracked, date)
 
 
 UTIME: Final = os.utime
 
 
 def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
-    """A function that tells of a file."""
+    """Build the stand-in for a `stat` function."""
 
     def answer(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
         file = args[0] if args else kwargs.pop("fd" if "fd" in kwargs else "path")
@@ -248,7 +249,7 @@ def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result
 
 
 def _names(machine: Machine, path: Any = ".") -> list[Any]:
-    """As `os.listdir`. The order is always the same, and means nothing."""
+    """As `os.listdir`, in an arbitrary but deterministic order."""
     return sorted(LISTDIR(own_path(machine, path)), key=_order)
 
 
@@ -260,7 +261,7 @@ LISTDIR: Final = os.listdir
 
 
 class Scan:
-    """What `os.scandir` gives."""
+    """An `os.scandir` iterator with a deterministic order."""
 
     def __init__(self, path: Any) -> None:
         with SCANDIR(path) as entries:
@@ -279,7 +280,6 @@ class Scan:
         self.close()
 
     def close(self) -> None:
-        """End it."""
         self._entries = iter(())
 
 

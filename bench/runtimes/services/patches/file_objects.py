@@ -13,7 +13,7 @@ class SynchronousFile(io.FileIO):
 
     machine: Machine
     number: int
-    """That of the file for its node."""
+    """The file number in the node's `Files`."""
 
     def write(self, data: Any, /) -> int:
         written = super().write(data)
@@ -22,13 +22,13 @@ class SynchronousFile(io.FileIO):
 
 
 def synchronous(machine: Machine, file: int, opened: Any, mode: str, closefd: bool) -> SynchronousFile:
-    """Take the descriptor of a file object over. `file` is the number of the file for its node."""
-    number = opened.fileno()
-    spare = dup(number)
+    """Move the descriptor of `opened` to a new SynchronousFile. `file` is its file number in the node's `Files`."""
+    descriptor = opened.fileno()
+    spare = dup(descriptor)
     opened.close()
-    dup2(spare, number, inheritable=False)
+    dup2(spare, descriptor, inheritable=False)
     close(spare)
-    raw = SynchronousFile(number, mode, closefd)
+    raw = SynchronousFile(descriptor, mode, closefd)
     raw.machine, raw.number = machine, file
     return raw
 
@@ -43,7 +43,7 @@ def buffered(
     closefd: bool = True,
     opener: Any = None,
 ) -> Any:
-    """As `open`, on the raw file that `new_raw(mode, closefd)` gives."""
+    """Add buffering and text layers to the raw file from `new_raw(mode, closefd)`, as `open` does."""
     raw = new_raw("".join(sorted(set(mode) - set("bt"))), closefd)
     if not buffering:
         return raw

@@ -1,7 +1,7 @@
-"""Installs the stand-ins for Python's functions. They answer the code of simulated nodes, and no other code.
+"""Installs the stand-ins for Python's functions. Outside a simulated node, a stand-in calls the real function.
 
-Functions that were imported by name, as in `from time import monotonic`, are replaced in the importing modules too,
-and so are default arguments and attributes of classes, as in `def __init__(self, timer=time.monotonic)`.
+Functions that were imported by name, as in `from time import monotonic`, are replaced in the importing modules too, and
+so are default arguments and class attributes, as in `def __init__(self, timer=time.monotonic)`.
 """
 
 import functools
@@ -51,7 +51,7 @@ class StandIns:
         self._by_id: dict[int, Any] = {id(memory_map.REAL): memory_map.MemoryMap, id(polling.EPOLL): polling.Epoll}
         """The stand-ins for functions, by the ids of the real ones."""
         self._attributes: list[tuple[Any, str, Any, Any]] = []
-        """Objects with the name of an attribute, its real value and its stand-in. `_places` has the same for dicts."""
+        """(object, attribute name, real value, stand-in) for each patch. `_places` has the same for dict entries."""
         self._places: list[tuple[dict[str, Any], str, Any, Function]] = []
         self._searched: set[str] = set()
         for table in TABLES:
@@ -71,32 +71,32 @@ class StandIns:
 
     def remove(self) -> None:
         """Put the real functions back."""
-        for space, name, real, _ in self._places:
-            space[name] = real
+        for namespace, name, real, _ in self._places:
+            namespace[name] = real
         for holder, name, real, _ in self._attributes:
             set_attribute(holder, name, real)
         del socket.socket.__new__
 
     def _replace(self) -> None:
-        for space, name, _, stand_in in self._places:
-            space[name] = stand_in
+        for namespace, name, _, stand_in in self._places:
+            namespace[name] = stand_in
         for holder, name, _, stand_in in self._attributes:
             set_attribute(holder, name, stand_in)
 
     def _add_functions(self, module: ModuleType, functions: dict[str, Answer]) -> None:
-        for path, answer in functions.items():
+        for path, simulated in functions.items():
             name, _, method = path.partition(".")
             real = vars(module).get(name)
             if real is not None and method:
-                self._add_method(real, method, answer)
+                self._add_method(real, method, simulated)
             elif real is not None:
-                stand_in = _stand_in(real, answer)
+                stand_in = _stand_in(real, simulated)
                 self._by_id[id(real)] = stand_in if isinstance(real, FunctionType) else _Builtin(stand_in)
 
-    def _add_method(self, kind: type, name: str, answer: Answer) -> None:
+    def _add_method(self, kind: type, name: str, simulated: Answer) -> None:
         real = next(vars(base)[name] for base in kind.__mro__ if name in vars(base))
         make = _class_method if isinstance(real, ClassMethodDescriptorType) else _stand_in
-        self._attributes.append((kind, name, vars(kind).get(name), make(real, answer)))
+        self._attributes.append((kind, name, vars(kind).get(name), make(real, simulated)))
 
     def _search(self, names: set[str]) -> None:
         """Find the real functions in these modules."""
@@ -118,20 +118,20 @@ class StandIns:
         """Find the real functions among the attributes of a class, or the defaults and the closure of a function."""
         by_id = self._by_id
         if type(holder) is not FunctionType:
-            found = [(holder, name, value) for name, value in vars(holder).items() if id(value) in by_id]
+            matches = [(holder, name, value) for name, value in vars(holder).items() if id(value) in by_id]
         else:
-            found = []
+            matches = []
             for cell in holder.__closure__ or ():  # the default factories of dataclasses are there
                 with suppress(ValueError):  # it is empty
                     if id(cell.cell_contents) in by_id:
-                        found.append((cell, "cell_contents", cell.cell_contents))
+                        matches.append((cell, "cell_contents", cell.cell_contents))
             if holder.__kwdefaults__:
                 self._search_space(holder.__kwdefaults__)
             defaults = holder.__defaults__
             if defaults and not by_id.keys().isdisjoint(map(id, defaults)):
                 replaced = tuple(by_id.get(id(value), value) for value in defaults)
                 self._attributes.append((holder, "__defaults__", defaults, replaced))
-        self._attributes += [(place, name, value, by_id[id(value)]) for place, name, value in found]
+        self._attributes += [(owner, name, value, by_id[id(value)]) for owner, name, value in matches]
 
     def _execute(self, machine: Machine, loader: Any, module: ModuleType) -> None:
         """Run a module that a node imports, and install the stand-ins that there are for it."""
@@ -142,7 +142,7 @@ class StandIns:
 
 
 def _defined_in(space: dict[str, Any]) -> Iterator[Any]:
-    """The functions and classes that a module defines, and the methods of these classes."""
+    """Yield the functions and classes that a module defines, and the methods of those classes."""
     for value in [*space.values()]:
         if type(value) is FunctionType and value.__globals__ is space:
             yield value
@@ -154,7 +154,7 @@ def _defined_in(space: dict[str, Any]) -> Iterator[Any]:
 
 
 class _Builtin(staticmethod):  # type: ignore[type-arg]
-    """The stand-in for a function in C. It does not become a method in a class, and it is pickled by its name."""
+    """The stand-in for a C function. Like the original, it does not bind as a method, and is pickled by name."""
 
     def __get__(self, *_: Any) -> Any:
         return self
@@ -164,7 +164,7 @@ class _Builtin(staticmethod):  # type: ignore[type-arg]
 
 
 def _new_socket(kind: type, *args: Any, **kwargs: Any) -> Any:
-    """A simulated socket in a node, and a real one elsewhere."""
+    """Allocate a simulated socket inside a node, and a real one elsewhere."""
     if here.machine is not None and not issubclass(kind, Socket):
         kind = Socket if kind is socket.socket else type(kind.__name__, (kind, Socket), {})
     return REAL_SOCKET.__new__(kind)
@@ -182,7 +182,7 @@ def _class_method(real: Any, answer: Answer) -> Any:
 
 
 def _stand_in(real: Any, answer: Answer) -> Function:
-    """A function that asks `answer` where a node's code runs, and the real one elsewhere."""
+    """Return a wrapper that calls `answer` with the machine inside a node, and `real` elsewhere."""
 
     def function(*args: Any, **kwargs: Any) -> Any:
         machine = here.machine

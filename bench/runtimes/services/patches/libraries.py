@@ -51,7 +51,7 @@ def _is_of_sdk(module: str) -> bool:
 
 
 def _import_as_bench(machine: Machine, name: str, fromlist: Any) -> Any:
-    """A library outlives the node that loads it, so it must not keep that node's copy of a module."""
+    """Import outside the node. A library outlives the node that loads it, so must not keep that node's modules."""
     with outside():
         bench.activate()
         try:

@@ -1,6 +1,6 @@
-"""Loggers of services: every boot of a node has its own, as processes have, with the levels and handlers that it sets.
+"""Gives each boot of a node its own loggers, levels and handlers, as a real process has.
 
-Loggers that installed libraries have made when they were imported are shared; what they log goes to the node that runs.
+Loggers that installed libraries create at import time are shared. Their records are forwarded to the running node.
 """
 
 import logging
@@ -13,10 +13,10 @@ REAL_MANAGER: Final = logging.Logger.manager
 
 
 class Root(logging.RootLogger):
-    """The root of the loggers of whichever node runs, or of the bench."""
+    """A proxy for the running node's root logger, or for the real one outside nodes."""
 
     def __init__(self) -> None:
-        """Nothing: all that it has belongs to others."""
+        """Skip initialization, because the proxy has no state."""
 
     def __getattribute__(self, name: str) -> Any:
         if name in ("handlers", "filters", "level", "disabled", "_cache", "propagate", "parent", "name"):
@@ -28,7 +28,7 @@ class Root(logging.RootLogger):
 
 
 class Manager(logging.Manager):
-    """Gives the loggers of whichever node runs, or of the bench."""
+    """Looks up the running node's loggers, or the real ones outside nodes."""
 
     def __init__(self) -> None:
         super().__init__(Root())
@@ -39,11 +39,11 @@ class Manager(logging.Manager):
 
     @loggerDict.setter
     def loggerDict(self, value: dict[str, Any]) -> None:
-        """Nothing: each has its own."""
+        """Ignore the base constructor's assignment, because each node has its own dict."""
 
 
 class Forward(logging.Handler):
-    """Hands what a library logs to the node's logger of the same name."""
+    """Forwards a library's log records to the node's logger of the same name."""
 
     def emit(self, record: logging.LogRecord) -> None:
         if here.machine is not None:
@@ -65,13 +65,13 @@ METHODS: Final = {(logging.Logger, "isEnabledFor"): _is_enabled}
 
 
 def install() -> None:
-    """Have `logging` give whoever asks the loggers that are its own."""
+    """Make `logging` return the running node's loggers."""
     _use(_root, _manager)
     REAL.addHandler(_forward)
 
 
 def remove() -> None:
-    """Have it give the bench's only."""
+    """Restore the real root logger and manager."""
     REAL.removeHandler(_forward)
     _use(REAL, REAL_MANAGER)
 

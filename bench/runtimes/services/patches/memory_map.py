@@ -9,10 +9,10 @@ REAL: Final = mmap.mmap
 
 
 class MemoryMap(mmap.mmap):
-    """Stands for `mmap.mmap` while nodes run."""
+    """Replaces `mmap.mmap` while nodes run."""
 
     number: int | None
-    """That of the file, None if it is none of a node's."""
+    """The file number in the node's `Files`, or None for any other mapping."""
 
     def __new__(cls, fileno: int, *args: Any, **kwargs: Any) -> "MemoryMap":
         memory = super().__new__(cls, fileno, *args, **kwargs)
