@@ -1,1 +1,1 @@
-"""Runs databases and other existing programs as servers on this machine."""
+"""Runs external programs, such as databases, as servers: in real time, on remote hosts, or in the simulator."""

@@ -1,4 +1,4 @@
-"""The calls of a `Database` that run in workers (processes/clients/launcher.py:Caller)."""
+"""The adapter calls that run in worker processes (processes/clients/launcher.py:Caller)."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -15,14 +15,14 @@ from .commands import commands_of, environment_of
 
 
 def named(system: str, workload: str) -> Adapter:
-    """The adapter of the system with this name."""
+    """Load a system by name, and return its worker adapter for the workload."""
     tested = resolve("splitbrain.bench.definition.catalogue:system")(system)
     tested = tested.processes or tested
     return for_workers(tested.adapters.get(workload, tested.database))
 
 
 def for_workers(database: Database) -> Adapter:
-    """The adapter whose clients are the database's own, or else those of the groups that are databases."""
+    """Return the worker adapter. It uses the database's `connect` if defined, and otherwise the server group's."""
     return Adapter(database if defines(database, "connect") else _GroupClients(database), database)
 
 
@@ -56,29 +56,29 @@ def role(database: Database, site: Site) -> str:
 
 
 def before_start(database: Database, site: Site) -> str:
-    """Returns why the step cannot be done yet; "" when it is."""
+    """Run the adapter's `before_start`. Return "" on success, or the reason to retry."""
     return _attempt("before_start", database, site)
 
 
 def request_join(database: Database, site: Site) -> str:
-    """Returns why the server cannot join yet; "" when it has."""
+    """Ask for the server to join its cluster. Return "" on success, or the reason to retry."""
     return _attempt("request_join", database, site)
 
 
 def set_up(database: Database, site: Site) -> str:
-    """Returns why the cluster cannot be set up yet; "" when it is."""
+    """Set up the cluster. Return "" on success, or the reason to retry."""
     adapter, its_site = clients_adapter_of(database, site)
     reason = "" if adapter is database else _attempt("set_up", adapter, its_site)
     return reason or _attempt("set_up", database, site)
 
 
 def differences(database: Database, sites: Sequence[Site]) -> str:
-    """Returns what is wrong with the servers; "" if nothing is. An `assert` that fails says so too."""
+    """Describe how the servers differ, or return "" if they agree. A failed `assert` counts as a difference."""
     return _complaint(lambda: database.differences(sites))
 
 
 def check(database: Database, site: Site, name: str) -> str:
-    """Returns the output of the check with this name if it fails; "" if it passes."""
+    """Run the named check. Return its failure message, or "" if it passes."""
     run = next(each.run for each in database.checks() if each.name == name)
     return _complaint(lambda: _text(run(site)))
 
@@ -101,15 +101,15 @@ def _attempt(method: str, database: Database, site: Site) -> str:
     return ""
 
 
-def _complaint(judge: Callable[[], str | None]) -> str:
+def _complaint(run_check: Callable[[], str | None]) -> str:
     try:
-        return str(judge() or "")
+        return str(run_check() or "")
     except AssertionError as error:
         return f"{str(error) or 'an assertion failed'} ({line_of(error)})"
 
 
 def _text(returned: object) -> str | None:
-    """A check that returns False means a failure, and must not pass."""
+    """Validate a check's return value. Without this, a check that signals failure with False would pass."""
     if returned is None or isinstance(returned, str):
         return returned
     raise ContractError(

@@ -10,7 +10,7 @@ from ..file_limit import out_of_files
 
 @contextmanager
 def calling(method: str, server: str) -> Iterator[None]:
-    """Raises ContractError for an exception of the method. Otherwise it would look like a mistake of the bench."""
+    """Wrap an adapter method's exception in ContractError, so that it does not look like a bug in Splitbrain."""
     try:
         yield
     except Exception as error:

@@ -1,10 +1,10 @@
-"""The signs that the workers of an application and its world give each other. Workers load only this module of it."""
+"""Signals between an application's workers and its runtime. Workers import this module instead of the runtime."""
 
 from typing import Final
 
 JOB_FILE: Final = "running.job"
-"""This file of the workspace has the name of a running job that may be killed. Its removal kills the job."""
+"""A workspace file with the name of a running job that may be killed. Deleting the file kills the job."""
 QUIET_FILE: Final = "quiet.seconds"
-"""A program asks for a quiet period by adding a line with its seconds to this file of the workspace."""
+"""A workspace file. A program requests a fault-free period by appending a line with its length in seconds."""
 CUT_SHORT: Final = "it took too long"
-"""In the error of an operation that its client has ended."""
+"""Appears in the error of an operation that its client aborted."""

@@ -1,4 +1,4 @@
-"""The world of databases for a simulated application, with its faults of requests, deployments and quiet periods."""
+"""The adapter runtime for a simulated application. Adds request faults, deployments and quiet periods."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -30,7 +30,7 @@ from .simulated_backend import VirtualTime
 from .traced_server import TracedServer
 
 SETTLE: Final = 1.0
-"""Seconds before the checks, in which late requests take effect."""
+"""Seconds to wait before the checks, so that delayed requests take effect."""
 
 
 class ApplicationWorld(AdapterRuntime):
@@ -62,7 +62,7 @@ class ApplicationWorld(AdapterRuntime):
         self._has_served = self._needs_start_control = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
         self._unfinished: dict[int, str] = {}
-        """The names of the operations that have not ended by themselves."""
+        """The name of each operation that is still pending or was aborted, by operation number."""
 
     def perform(self, action: Action) -> None:
         if isinstance(action, Invoke):
@@ -71,7 +71,7 @@ class ApplicationWorld(AdapterRuntime):
             super().perform(action)
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Raises ContractError if the start has failed after a kill, once that kill is reported."""
+        """Advance the run. If a kill made the first start fail, report the pending events and then raise that error."""
         if self._failed_start:
             if self._reports:
                 return self._reports.take()
@@ -104,13 +104,13 @@ class ApplicationWorld(AdapterRuntime):
 
     def _grant_quiet_periods(self) -> None:
         file = self._workspace.path / QUIET_FILE
-        if file.exists() and (asked := re.findall(r"\d+(?:\.\d+)?", file.read_text())):
+        if file.exists() and (requested_seconds := re.findall(r"\d+(?:\.\d+)?", file.read_text())):
             file.unlink()
-            self._injector.be_quiet(round(max(map(float, asked)) * SECOND) + SECOND)
+            self._injector.be_quiet(round(max(map(float, requested_seconds)) * SECOND) + SECOND)
         self._timers.call(round(2 * POLL_INTERVAL * SECOND), self._grant_quiet_periods)
 
     def _heal(self) -> None:
-        """The first heal lets a server that shuts down finish its work, and the second starts it."""
+        """Heal twice: the first time lets a terminating server finish its work, and the second restarts it."""
         if self._first_start.units and not self._has_served:
             self._needs_start_control = True
         self._injector.heal()
@@ -119,7 +119,7 @@ class ApplicationWorld(AdapterRuntime):
         super()._heal()
 
     def _failed_check(self, checks: Sequence[Check]) -> tuple[Finding, ...]:
-        """A run in which no check could run does not pass."""
+        """Skip the checks that need finished work if some is unfinished. If all are skipped, the run cannot pass."""
         reason = self._why_unfinished()
         skipped = [each.name for each in checks if each.needs_finished_work and reason]
         if skipped:
@@ -137,6 +137,6 @@ class ApplicationWorld(AdapterRuntime):
         return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
 
     def _soon(self, function: Callable[..., None], *arguments: object) -> None:
-        """Have the main loop make a call. No server can be killed or started in the middle of a delivery."""
+        """Schedule a call on the main loop, because a server cannot be killed or started during a delivery."""
         self._timers.call(0, function, *arguments)
         self._backend.simulator.timers.call(0, self._backend.mailbox.ring)

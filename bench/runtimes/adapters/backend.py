@@ -1,4 +1,4 @@
-"""The back end of a database's world: where servers and workers run, by which clock, and in which network."""
+"""The backend of the adapter runtime, which decides where servers and workers run, and on which clock and network."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
@@ -26,13 +26,13 @@ from .programs import chosen_programs, find
 from .server import POLL_INTERVAL, Server
 
 CLIENTS: Final = "clients"
-"""The node to which the assertions of all workers are put down."""
+"""The node name to which the assertions of all workers are attributed."""
 
 
 class Backend(ABC):
-    """There are three: `RealTime` on this machine, `OnHosts`, and `VirtualTime` under the tracer.
+    """The base of `RealTime` (this machine), `OnHosts` (remote hosts) and `VirtualTime` (the tracer).
 
-    A derived class sets the attributes below. If its constructor raises, it leaves nothing running.
+    A subclass sets the attributes below. If its constructor raises, it must leave nothing running.
     """
 
     clock: RunClock
@@ -41,9 +41,9 @@ class Backend(ABC):
     addresses: Mapping[str, str]
     """The address of each server."""
     calm_look = POLL_INTERVAL
-    """Seconds between two looks at the role of a server, while no fault waits for a role."""
+    """Seconds between polls of a server's role while no fault is waiting for a role."""
     recalls_workers = False
-    """Whether a client's worker may serve again after a timeout."""
+    """Whether a client's worker may be reused after a timeout."""
 
     def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
         assert setting.system.database is not None
@@ -51,7 +51,7 @@ class Backend(ABC):
         self.database = setting.system.database
         self.workspace = workspace
         self.directory = workspace.path
-        """The workspace, as servers and workers know it."""
+        """The workspace path as servers and workers see it."""
         self.clients = tuple(f"c{thread}" for thread in range(setting.test.clients))
         self.assertions: AssertionFiles | None = None
         """The files to which the workers write assertions."""
@@ -59,19 +59,19 @@ class Backend(ABC):
 
     @abstractmethod
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
-        """A server that is not started yet, with its empty directory. Its assertions go to `deliver`."""
+        """Create a server and its empty directory, without starting it. Its assertions go to `deliver`."""
 
     @abstractmethod
     def place(self, node: str) -> WorkerLocation:
-        """Where the workers of a server or a client are."""
+        """Return where the workers of a server or client run."""
 
     @abstractmethod
     def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
-        """Start the launcher of workers with these variables. `by_name` loads an adapter that cannot be sent."""
+        """Start the worker launcher with these variables. `by_name` loads an adapter that cannot be sent."""
 
     @property
     def launcher(self) -> Launcher:
-        """It starts when it is first needed, so that it can load the driver while the first servers start."""
+        """The worker launcher. It starts on first use, so that it can load the driver while the first servers start."""
         if self._launcher is None:
             test = self.setting.test
             by_name = partial(adapter_calls.named, test.system, test.workload)
@@ -80,7 +80,7 @@ class Backend(ABC):
         return self._launcher
 
     def caller(self, node: str) -> Caller:
-        """Calls the adapter from the network of a node."""
+        """Return a caller that runs adapter methods in the node's network."""
         return Caller(self.launcher, self.place(node))
 
     def collect_assertions(self, deliver: Deliver) -> None:
@@ -94,47 +94,47 @@ class Backend(ABC):
             self.assertions.look()
 
     def programs(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
-        """The paths of the database's programs, and of those that an upgrade installs."""
+        """Return the paths of the database's programs, and the paths that replace them in an upgrade."""
         programs, test = programs_of(self.database), self.setting.test
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
 
     @property
     def simulator(self) -> Simulator | None:
-        """The lever of that name, if the back end has it."""
+        """The `Simulator` fault primitive, if this backend has one."""
         return None
 
     def begin(self, injector: FaultInjector) -> None:  # noqa: B027
-        """The servers are set up. From now on tell the injector of the moments in them that the back end can see."""
+        """Start reporting trigger events in the servers to the injector. Called once the servers are set up."""
 
     def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
-        """Tell the count of the packets between servers. Call `complete` when it is, and wake the main loop."""
+        """Feed packets between servers to `count`. Once it is complete, call `complete` and wake the main loop."""
         raise NotImplementedError("packets are counted only in virtual time")
 
     def await_network(self) -> None:  # noqa: B027
-        """All faults have ended. Wait until they hold no packet back, because the system is not to blame for that."""
+        """After the faults end, wait until they delay no more packets. That must not count against the system."""
 
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
-        """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""
+        """See the `Writes` fault primitive. Called only on a backend that fires the `writes` trigger."""
 
     def release(self, name: str) -> list[StoppedProcess]:
-        """See `TracedWorld`. Only a back end with a tracer is asked."""
+        """See `TracedWorld`. Called only on a backend with a tracer."""
         raise NotImplementedError
 
     def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
-        """Sentences on what these servers have done that this back end does not support. `error` may show it."""
+        """Describe the unsupported features that the servers used, including any that `error` reveals."""
         return []
 
     def partners(self, op: Invocation) -> list[str]:
-        """The servers that the operation's client has talked to since it began, the latest last, if that is seen."""
+        """Return the servers that the client contacted since the operation began, most recent last, if known."""
         return []
 
     def silent_servers(self) -> str:
-        """A warning on the servers that had no traffic with another one; "" if there are none, or none are seen."""
+        """Return a warning about servers that had no traffic with other servers, or "" if none are known."""
         return ""
 
     def completed(self, record: RuntimeRecord) -> RuntimeRecord:
-        """The world's record with the observations of the back end."""
+        """Return the runtime's record with the backend's observations added."""
         return record
 
     def close(self) -> None:

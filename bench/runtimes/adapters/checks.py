@@ -1,4 +1,4 @@
-"""Runs the checks of an adapter after the heal, and repeats those that may take time to pass."""
+"""Runs an adapter's checks after fault injection ends, and retries the checks that may take time to pass."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -18,12 +18,12 @@ from . import adapter_calls
 FIRST_PAUSE, LONGEST_PAUSE = 1.0, 10.0
 """Seconds between two attempts. The pause doubles each time."""
 LONGEST_OUTPUT: Final = 600
-"""A finding has at most so many characters of a check's output: the last ones."""
+"""A finding keeps at most this many characters from the end of a check's output."""
 
 
 @dataclass(frozen=True)
 class Checked:
-    """The names of the checks that passed. The next one failed with a `finding`, or did not finish for a `problem`."""
+    """The names of the checks that passed, and the next check's failure (`finding`) or error (`problem`), if any."""
 
     passed: tuple[str, ...] = ()
     finding: Finding | None = None
@@ -34,12 +34,12 @@ class Checked:
 def run_checks(
     checks: Sequence[Check], call: Caller, site: Site, clock: RunClock, goes_on: Callable[[], bool]
 ) -> Checked:
-    """Run the checks in their order, until one does not pass. None is repeated once `goes_on` returns false."""
+    """Run the checks in order until one does not pass. Stop retrying once `goes_on` returns false."""
     passed: tuple[str, ...] = ()
     for check in checks:
         try:
             output = _output_of(check, call, site, clock, goes_on)
-        except Exception as error:  # the history is complete, and must still be judged
+        except Exception as error:  # The history is complete, and must still be checked.
             return Checked(passed, problem=f"the check {check.name} did not finish: {_words(error)}")
         if output:
             sentence = _in_one_line(output)
@@ -49,25 +49,26 @@ def run_checks(
     return Checked(passed)
 
 
-def _output_of(check: Check, call: Caller, site: Site, clock: RunClock, goes_on: Callable[[], bool]) -> str:
-    """The output of the check's last attempt; "" if it passed. Raises the error of that attempt."""
+def _output_of(check: Check, call: Caller, site: Site, clock: RunClock, should_continue: Callable[[], bool]) -> str:
+    """Retry a check for up to `check.within`. Return the last attempt's output ("" for a pass), or raise its error."""
     attempt = partial(adapter_calls.check, name=check.name)
     site = replace(site, timeout=seconds_of("timeout", check.timeout))
-    end, pause = clock.now + round(seconds_of("within", check.within) * SECOND), FIRST_PAUSE
+    deadline, pause = clock.now + round(seconds_of("within", check.within) * SECOND), FIRST_PAUSE
     while True:
-        is_last = clock.now >= end or not goes_on()  # before the attempt, which may have seen an early state
+        # Decide before the attempt, because a slow attempt may observe a state from before the deadline.
+        is_last = clock.now >= deadline or not should_continue()
         try:
             if not (output := call(attempt, site)) or is_last:
                 return output
         except (OSError, Refused, Unknown):
             if is_last:
                 raise
-        clock.sleep(min(pause, max(0, end - clock.now) / SECOND))
+        clock.sleep(min(pause, max(0, deadline - clock.now) / SECOND))
         pause = min(2 * pause, LONGEST_PAUSE)
 
 
 def _may_be_late(check: Check) -> str:
-    """Work that waits for a long timeout looks like lost work: RQ's lock of a dead worker lasts 15 minutes."""
+    """Return a warning that delayed work can look lost. For example, RQ keeps a dead worker's lock for 15 minutes."""
     if not (seconds := seconds_of("within", check.within)):
         return ""
     return f"{check.name} was retried for {seconds:g} s: increase `within` if a timeout or lock can last longer"

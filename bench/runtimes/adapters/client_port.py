@@ -1,4 +1,4 @@
-"""Tells a server that listens at the wrong place from one that has not opened its port for clients yet."""
+"""Distinguishes a server that listens on the wrong endpoint from one that has not opened its client port yet."""
 
 import os
 import re
@@ -14,23 +14,23 @@ from .listening import port_of
 from .server import Server
 
 SETTLED: Final = 10 * SECOND
-"""For how long a server must have changed nothing to count as started."""
+"""How long a server must show no change to count as started."""
 BUSY: Final = 0.25
 """Seconds of CPU time that count as a change."""
 LOOK: Final = SECOND // 2
-"""The time between two looks at its ports."""
+"""The interval between polls of the server's ports."""
 
 
 class WrongPort:
-    """Follows a server that is not ready, so that a mistake in its adapter does not cost all of `starts_within`.
+    """Watches a server that is not ready, so that an adapter mistake is reported before `starts_within` expires.
 
-    Many servers open other ports first, and the one for clients after a recovery or an election. So a server is given
-    up early only if nothing suggests that it is still starting:
+    Many servers open their client port last, after a recovery or an election. So the wait ends early only if nothing
+    suggests that the server is still starting:
 
-    - its adapter has neither `starts_within` nor a `ready` of its own,
-    - it listens, but at none of the adapter's other `ports`,
-    - its commands do not name the port for clients, unless it listens at that port of another address, and
-    - for `SETTLED` it has not opened a port, written to its log, or computed much.
+    - its adapter overrides neither `starts_within` nor `ready`,
+    - for `SETTLED` it has not opened a port, written to its log, or used much CPU time, and
+    - either it listens on the client port at the wrong address, or it listens only on ports outside the adapter's
+      `ports` and its commands do not mention the client port.
     """
 
     def __init__(self, server: Server) -> None:
@@ -50,23 +50,23 @@ class WrongPort:
     def is_certain(self, now: int) -> bool:
         """Whether the server will not listen where its clients connect. `now` is in nanoseconds."""
         server, database = self._server, self._server.adapter
-        knows_its_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
-        if knows_its_start or now < self._next_look:
+        has_custom_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
+        if has_custom_start or now < self._next_look:
             return False
         self._next_look = now + LOOK
-        found = server.listens_at()
-        written = server.log.stat().st_size if server.log.exists() else 0
-        computed = sum(_cpu_seconds(process.pid) for process in server.processes())
-        state = found, written, computed // BUSY
+        endpoints = server.listens_at()
+        log_size = server.log.stat().st_size if server.log.exists() else 0
+        cpu_seconds = sum(_cpu_seconds(process.pid) for process in server.processes())
+        state = endpoints, log_size, cpu_seconds // BUSY
         if state != self._state:
             self._state, self._changed = state, now
         if now - self._changed < SETTLED or not server.listens_elsewhere():
             return False
-        ports = {*map(port_of, found)}
+        ports = {*map(port_of, endpoints)}
         if server.client_port in ports:
             return True
-        words = " ".join(word for command in server.commands for word in command)
-        return ports.isdisjoint(database.ports) and not re.search(rf"\b{server.client_port}\b", words)
+        command_text = " ".join(word for command in server.commands for word in command)
+        return ports.isdisjoint(database.ports) and not re.search(rf"\b{server.client_port}\b", command_text)
 
 
 def _cpu_seconds(pid: int) -> float:

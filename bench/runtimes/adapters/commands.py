@@ -1,4 +1,4 @@
-"""The commands of a server, as the system gives them."""
+"""Gets a server's commands and environment from its adapter, and validates them."""
 
 import os
 from collections.abc import Iterable, Sequence
@@ -13,25 +13,25 @@ from .adapter_errors import calling
 
 
 def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
-    """The commands that start the server, in words; paths and numbers may stand among them.
+    """Return the server's start commands as argument lists. Paths and integers are converted to strings.
 
-    Raises ContractError, with what to write, if `commands` gives anything else.
+    Raises ContractError, with an example, if the adapter's `commands` returns anything else.
     """
     database, site = adapter_of(database, site)
     with calling("commands", site.name):
-        given: object = database.commands(site)
-        commands = [*given] if _is_list(given) else [given]
-    words = [[_word(database, word) for word in command] for command in commands if _is_list(command)]
-    if len(words) < len(commands):
+        returned: object = database.commands(site)
+        commands = [*returned] if _is_list(returned) else [returned]
+    argument_lists = [[_word(database, word) for word in command] for command in commands if _is_list(command)]
+    if len(argument_lists) < len(commands):
         raise ContractError(
-            f"{type(database).__name__}.commands returned {given!r:.80}: return a list of commands, each a list of "
+            f"{type(database).__name__}.commands returned {returned!r:.80}: return a list of commands, each a list of "
             "arguments, as in [['redis-server', '--port', '7000']]"
         )
-    return words
+    return argument_lists
 
 
 def environment_of(database: Database, site: Site) -> dict[str, str]:
-    """The variables that the server's processes get besides those of the bench."""
+    """Return the environment variables that the adapter adds for the server's processes."""
     database, site = adapter_of(database, site)
     with calling("environment", site.name):
         variables = dict(database.environment(site))
@@ -40,8 +40,8 @@ def environment_of(database: Database, site: Site) -> dict[str, str]:
     return variables
 
 
-def _is_list(given: object) -> TypeGuard[Iterable[object]]:
-    return isinstance(given, Iterable) and not isinstance(given, str | bytes)
+def _is_list(value: object) -> TypeGuard[Iterable[object]]:
+    return isinstance(value, Iterable) and not isinstance(value, str | bytes)
 
 
 def _word(database: Database, word: object) -> str:

@@ -11,16 +11,16 @@ MOST_BITS: Final = 8
 
 
 def stored_files(directory: Path) -> dict[Path, int]:
-    """The regular files below a directory, each with the time of its last change."""
-    paths = (Path(above, name) for above, _, names in os.walk(directory) for name in names)
+    """Return the modification time of each regular file below a directory, in nanoseconds."""
+    paths = (Path(parent, name) for parent, _, names in os.walk(directory) for name in names)
     return {path: path.stat().st_mtime_ns for path in sorted(paths) if path.is_file() and not path.is_symlink()}
 
 
 def corrupt(directory: Path, prepared: Mapping[Path, int], random: Random) -> str:
-    """Damage one file of a server that is down. Returns what was done, or "" if no file has data.
+    """Damage one file of a stopped server. Return a description of the damage, or "" if no file has data.
 
-    `prepared` are the `stored_files` from before its first start. Those that it has not changed since are spared,
-    because they hold its configuration.
+    `prepared` is the result of `stored_files` before the first start. Files that are unchanged since then are spared,
+    because they hold the configuration.
     """
     paths = [path for path, time in stored_files(directory).items() if prepared.get(path) != time]
     for path in random.sample(paths, len(paths)):
@@ -31,7 +31,7 @@ def corrupt(directory: Path, prepared: Mapping[Path, int], random: Random) -> st
 
 
 def _used_parts(path: Path) -> list[range]:
-    """The pages of a file, without the zeros at their ends. A log that was allocated in advance is mostly zeros."""
+    """Return each nonzero page's byte range, without trailing zeros. A preallocated log is mostly zeros."""
     parts, zeros = [], bytes(PAGE)
     with path.open("rb") as file:
         for number, page in enumerate(iter(lambda: file.read(PAGE), b"")):
@@ -41,16 +41,16 @@ def _used_parts(path: Path) -> list[range]:
 
 
 def _flip_bits(path: Path, used: list[range], random: Random) -> str:
-    places = sorted({random.choice(random.choice(used)) for _ in range(random.randint(1, MOST_BITS))})
+    offsets = sorted({random.choice(random.choice(used)) for _ in range(random.randint(1, MOST_BITS))})
     with path.open("r+b", buffering=0) as file:
-        for place in places:
-            (byte,) = os.pread(file.fileno(), 1, place)
-            os.pwrite(file.fileno(), bytes([byte ^ 1 << random.randrange(8)]), place)
-    return f"a bit flipped in byte{'s' * (len(places) > 1)} {' '.join(map(str, places))}"
+        for offset in offsets:
+            (byte,) = os.pread(file.fileno(), 1, offset)
+            os.pwrite(file.fileno(), bytes([byte ^ 1 << random.randrange(8)]), offset)
+    return f"a bit flipped in byte{'s' * (len(offsets) > 1)} {' '.join(map(str, offsets))}"
 
 
 def _cut_end(path: Path, used: list[range], random: Random) -> str:
-    """A few bytes are as likely to be lost as many."""
+    """Truncate the file. The number of lost data bytes is log-uniform, so small losses are as likely as large ones."""
     before, end = path.stat().st_size, used[-1].stop
     size = end - int(end ** random.random())
     os.truncate(path, size)

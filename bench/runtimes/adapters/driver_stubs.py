@@ -1,4 +1,4 @@
-"""Loads an adapter on a remote host that lacks its driver. A host only starts servers, and never calls it."""
+"""Loads an adapter on a remote host that lacks its driver. The host only starts servers, so it needs no driver."""
 
 import sys
 from collections.abc import Callable
@@ -12,7 +12,7 @@ T = TypeVar("T")
 
 
 def without_drivers(load: Callable[[], T]) -> T:
-    """The result of `load`, with a stand-in for each package that it cannot import. Raises its other errors."""
+    """Call `load`, substituting a stub for each top-level package that it cannot import. Other errors propagate."""
     sys.meta_path.append(_FINDER)
     try:
         while True:
@@ -28,7 +28,7 @@ def without_drivers(load: Callable[[], T]) -> T:
 
 
 class _StandIn(type):
-    """A name of a missing package. It may be subclassed, and named in an annotation or among errors, but not called."""
+    """A stub for a name in a missing package. Usable as a base class, annotation or exception, but cannot be called."""
 
     def __getattr__(cls, name: str) -> "_StandIn":
         return _stand_in(cls.__module__, name)
@@ -56,11 +56,12 @@ class _Finder:
         return ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
-        """The usual kind of module."""
+        """Use the default module creation."""
 
     def exec_module(self, module: ModuleType) -> None:
         vars(module)["__getattr__"] = lambda name: _stand_in(module.__name__, name)
 
 
 _FINDER: Final = _Finder()
-"""One for the process, because a stand-in stays loaded, and a later adapter may import another part of it."""
+"""Shared by the whole process, because a stub package stays loaded, and a later adapter may import a submodule of it.
+"""

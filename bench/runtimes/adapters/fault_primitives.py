@@ -21,7 +21,7 @@ from .server import Server
 
 
 class DatabaseSupervisor(Supervisor[Server]):
-    """Also records when a server has no role, and offers the levers `Clocks` and `Power` and faults of disks."""
+    """Adds disk faults and the `Clocks` and `Power` primitives. Clears the role of a killed or paused server."""
 
     def __init__(
         self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
@@ -30,7 +30,7 @@ class DatabaseSupervisor(Supervisor[Server]):
         self.members = Members(servers, caller, self.start, clock)
         self._recorder = recorder
         self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
-        """The effect of each fault of a disk, and the disk's count of failed calls when the fault began."""
+        """By (server, fault id): the disk fault's effect, and the disk's count of failed calls when the fault began."""
         self._prepared: dict[str, Mapping[Path, int]] = {}
         """The files that each server had before its first start."""
 
@@ -94,13 +94,13 @@ class DatabaseSupervisor(Supervisor[Server]):
         return corrupt(self._directory(name), self._prepared[name], random)
 
     def _directory(self, name: str) -> Path:
-        """Traced programs know their directory by another name than the bench does."""
+        """Return the server's directory as Splitbrain sees it. Traced programs see it under a different path."""
         server = self.seen[name]
         return server.disk.directory if isinstance(server.disk, TracedDisk) else server.site.directory
 
 
 class PacketLinks:
-    """The lever `Links`. The network acts on packets, and `trips` records how long a round trip must take."""
+    """The `Links` primitive for a packet-level network. `trips` records the minimum duration of a round trip."""
 
     def __init__(self, network: FaultyNetwork, trips: RoundTrips, clock: Clock) -> None:
         self._network = network

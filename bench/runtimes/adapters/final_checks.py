@@ -47,7 +47,7 @@ class FinalChecks:
             poll_servers()
 
     def conclude(self) -> tuple[Finding, ...]:
-        """Return the violation that `run` finding, if any. Set `objection` if the checks were inconclusive."""
+        """Return the violation that `run` found, if any. Set `objection` if the checks were inconclusive."""
         if self.result.problem:
             self.objection = "unknown", self.result.problem
         return (self.result.finding,) if self.result.finding else ()

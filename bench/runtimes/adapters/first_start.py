@@ -1,7 +1,7 @@
-"""Kills a job or a server of an application in its first start, such as in a migration, and starts it again.
+"""Kills and restarts an application's job or server during its first start, for example in a migration.
 
-A kill comes when a write has been committed, and its caller does not know that yet. A database that only sets up its
-own files is never hit, because the official images do not survive that.
+The kill comes after a write has committed but before its caller gets the response. A database that is only initializing
+its files is never killed, because the official images do not survive that.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -16,7 +16,7 @@ from .traced_server import TracedServer
 
 
 class FirstStart:
-    """`servers` are those that may be killed. `restart` does that to one of them. `units` are the kills so far."""
+    """Injects the kills. `servers` are the candidates, `restart` kills and restarts one, and `units` logs the kills."""
 
     def __init__(
         self,
@@ -31,7 +31,8 @@ class FirstStart:
         self._servers, self._is_job, self._restart = servers, is_job, restart
         self._job_file = workspace / JOB_FILE
         self._writes: set[str] = set()
-        """Each kind counts once, so that the next kill does not fall on a step that every start repeats."""
+        """The kinds of write seen so far. Each counts once, so that the next kill skips steps that every start repeats.
+        """
 
     def interrupts(self, call: Call, answer: InFlightMessage) -> bool:
         """See `Interceptor.interrupts`."""
@@ -49,7 +50,7 @@ class FirstStart:
         return True
 
     def _victim(self, call: Call) -> str:
-        """A server that is ready has none, because the start of the others counts on it."""
+        """Return the job or server to kill, or "". A ready server is spared, because others need it to start."""
         if self._is_job(call):
             return self._job_file.read_text() if self._job_file.exists() else ""
         server = self._servers.get(call.caller)

@@ -1,8 +1,8 @@
-"""Runs one server of a database on a remote host. The agent starts it, and passes on the bench's requests.
+"""Runs one database server on a remote host. The agent starts this module, and forwards Splitbrain's requests to it.
 
     python -m splitbrain.bench.runtimes.adapters.host DESCRIPTOR
 
-Requests and answers are JSON Lines. When the line ends, the server's processes are killed.
+Requests and responses are JSON Lines. When the connection closes, the server's processes are killed.
 """
 
 import os
@@ -35,7 +35,7 @@ LOG_AT_ONCE: Final = 1 << 18
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """The first request: the server to run. Each later request is the name of a method of `Server`, or `look`."""
+    """The first request: which server to run. Later requests are a `Server` method name, `look`, or a `LinkRequest`."""
 
     system: str
     name: str
@@ -51,7 +51,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LinkRequest(msgspec.Struct, frozen=True):
-    """Begin or end a fault in this host's proxies. `fault` is the number of the unit, except for `disturb`."""
+    """Begins or ends a fault in this host's proxies. `fault` is the `Fault` for `disturb`, and otherwise its id."""
 
     verb: Literal["cut", "disturb", "mend"]
     src: str
@@ -60,9 +60,9 @@ class LinkRequest(msgspec.Struct, frozen=True):
 
 
 class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
-    """`words` are the result of the request. `ended` is the server's exit code, and `log` its new output.
+    """A response. `words` is the request's result, `ended` the server's exit code, and `log` its new output.
 
-    `assertions` has the next chunks of its files of assertions. `has_more` says that further ones are waiting.
+    `assertions` holds the next chunks of the server's assertion files. `has_more` is true if more chunks are queued.
     """
 
     problems: list[str] = []
@@ -76,43 +76,43 @@ class HostResponse(msgspec.Struct, frozen=True, kw_only=True):
 
 def main() -> None:
     """Serve the bench on the inherited socket."""
-    with socket.socket(fileno=int(sys.argv[1])) as line, line.makefile("rb") as requests:
+    with socket.socket(fileno=int(sys.argv[1])) as connection, connection.makefile("rb") as requests:
 
-        def answer(said: HostResponse) -> None:
-            line.sendall(msgspec.json.encode(said) + b"\n")
+        def answer(response: HostResponse) -> None:
+            connection.sendall(msgspec.json.encode(response) + b"\n")
 
         chunks = deque[Chunk]()
         try:
             setup = msgspec.json.decode(requests.readline(), type=Setup)
-            server, found = _server(setup, chunks.append)
+            server, setup_response = _server(setup, chunks.append)
             network = _network(setup, server)
         except UsageError as error:
             answer(HostResponse(problems=[str(error)]))
             return
         try:
-            answer(found)
+            answer(setup_response)
             with server.log.open("a+b", buffering=0) as log:
                 for request in requests:
-                    said = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
-                    said = msgspec.structs.replace(said, ended=server.ended, log=log.read(LOG_AT_ONCE))
+                    response = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
+                    response = msgspec.structs.replace(response, ended=server.ended, log=log.read(LOG_AT_ONCE))
                     server.read_assertions()
-                    answer(_with_assertions(said, chunks))
+                    answer(_with_assertions(response, chunks))
         finally:
             server.close()
             network.close()
 
 
-def _with_assertions(answer: HostResponse, waiting: deque[Chunk]) -> HostResponse:
-    """Move as many chunks to the answer as a line has room for."""
+def _with_assertions(response: HostResponse, waiting: deque[Chunk]) -> HostResponse:
+    """Move as many queued chunks into the response as fit in one message."""
     taken, room = [], AT_ONCE
     while waiting and len(waiting[0].data) <= room:
         taken.append(waiting.popleft())
         room -= len(taken[-1].data)
-    return msgspec.structs.replace(answer, assertions=taken, has_more=bool(waiting))
+    return msgspec.structs.replace(response, assertions=taken, has_more=bool(waiting))
 
 
 def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
-    """The server, with the versions of its programs and everything that keeps it from running here."""
+    """Return the server, and a response with its program versions and any problems that keep it from running here."""
     directory = Path(setup.name).absolute()
     os.chdir(setup.project)
     system = without_drivers(lambda: catalogue.system(setup.system))
@@ -125,14 +125,14 @@ def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, HostResponse]:
             binaries |= find({name: program}, {key: path for key, path in setup.binaries.items() if key == name})
         except UsageError as error:
             problems.append(str(error))
-    said = [] if problems else list(versions(programs, binaries).values())
+    version_lines = [] if problems else list(versions(programs, binaries).values())
     directory.mkdir()
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
     if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
         problems.append(f"port {taken} is in use: stop that server, or test it as a running cluster")
     server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None, deliver)
-    return server, HostResponse(problems=problems, words=said)
+    return server, HostResponse(problems=problems, words=version_lines)
 
 
 def _network(setup: Setup, server: LocalServer) -> Network:
@@ -156,7 +156,7 @@ def _obey(server: Server, network: Network, verb: LinkRequest | str) -> HostResp
 
 
 def _taken(address: str, ports: set[int]) -> Iterator[str]:
-    """The ports of other servers. Clients would take such a server for the run's own, and overwrite its data."""
+    """Yield the ports in use. Clients would mistake a server there for the run's own, and overwrite its data."""
     for port in sorted(ports):
         try:
             socket.create_server((address, port)).close()

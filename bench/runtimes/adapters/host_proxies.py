@@ -1,4 +1,4 @@
-"""The network between hosts that each lead the connections of their database server through proxies of their own."""
+"""A network of remote hosts in which each host routes its server's connections through local proxies."""
 
 from collections import Counter
 from collections.abc import Callable, Mapping

@@ -15,9 +15,9 @@ from .server import Server
 
 
 class Inbox:
-    """Other threads call `tell`. The thread that calls `wait` passes their events to the injector and to `reports`.
+    """Collects events from other threads (`tell`), and passes them to the injector and to `reports` (`wait`).
 
-    Clients answer to `mailbox`. `by_quorum` says that reads need a quorum.
+    Clients put their completions in `mailbox`. `by_quorum` is true if reads need a quorum.
     """
 
     def __init__(
@@ -46,20 +46,20 @@ class Inbox:
         self._open: dict[int, tuple[Client, Invocation]] = {}
 
     def invoked(self, client: Client, op: Invocation) -> None:
-        """A client was given an operation."""
+        """Record that a client has started an operation."""
         self._open[op.operation] = client, op
         if op.key is not None:
             self.keys.add(str(op.key))
         self._injector.fire("invoke", op.f, client)
 
     def tell(self, event: Completed | Server | BaseException) -> None:
-        """Pass on an answer, a server whose state has changed, or an error. Any thread may call this."""
+        """Queue a completion, a server whose state has changed, or an error. Thread-safe."""
         if isinstance(event, Server):
             self._recorder.role(event.name, event.role)
         self._mailbox.put(event)
 
     def wait(self, until: int | None) -> None:
-        """Take in events, up to that time, or until there is something to be reported."""
+        """Process timers and events until there is something to report, or until the time `until`."""
         while not self._reports:
             if self._timers.run_next():
                 continue

@@ -1,4 +1,4 @@
-"""The kinds of the world of databases: in real time on this machine or on remote hosts, and simulated."""
+"""The `RuntimeKind`s for adapters: one for real time, locally or on remote hosts, and one for simulated mode."""
 
 from collections.abc import Collection
 from contextlib import AbstractContextManager
@@ -54,7 +54,7 @@ def _with_adapter(system: System, test: Test) -> System:
 
 
 def _fit(system: System, test: Test) -> System:
-    """The system with the adapter for the workload, and a fault model without what the network cannot do."""
+    """Select the workload's adapter, and remove the faults that the network does not support from the fault model."""
     system = _with_adapter(system, test)
     if system.database is not None and system.database.localhost_ports:
         raise UsageError(f"{system.name} has localhost_ports, which only the simulator supports: use --mode simulated")
@@ -74,7 +74,7 @@ def _fit(system: System, test: Test) -> System:
 
 
 def _fit_simulated(system: System, test: Test) -> System:
-    """The same seed draws the same faults as in real time, in namespaces."""
+    """Adapt the system to simulated mode. A seed produces the same faults as in real mode with network namespaces."""
     system = _with_adapter(system, test)
     if system.database is not None and system.database.shares_memory:
         raise UsageError(f"{system.name} shares memory with Splitbrain, so it cannot be simulated: use --mode real")
@@ -85,11 +85,11 @@ def _fit_simulated(system: System, test: Test) -> System:
 
 
 def _with_swarm(model: FaultModel, test: Test, lacks: Collection[str]) -> FaultModel:
-    """Beyond tolerance, the swarm has only what can be injected without being named."""
+    """With `beyond_tolerance`, limit the swarm to supported faults that need not be requested by name."""
     if not test.beyond_tolerance:
         return model
-    drawn = parse(SWARM, model, beyond_tolerance=True)
-    return replace(model, swarm=tuple(name for name in drawn if name not in (*lacks, *CLOCKS)))
+    families = parse(SWARM, model, beyond_tolerance=True)
+    return replace(model, swarm=tuple(name for name in families if name not in (*lacks, *CLOCKS)))
 
 
 def _here(model: FaultModel, test: Test) -> FaultModel:
@@ -106,11 +106,15 @@ def _on_hosts(model: FaultModel, test: Test) -> FaultModel:
     """The fault model on remote hosts: kills and pauses, and the faults between servers that the network has."""
     cuts, holds = test.network in ("nftables", "proxies"), test.network == "proxies"
     swarm = ("kill", "pause", *(NEED_CUTS if cuts else ()), *(("late-answers",) if holds else ()))
-    able = (*swarm, *(("links.hold", "clients.timeout", "packets.delay") if holds else ()))
-    asked = parse(test.faults, model, beyond_tolerance=True) if _is_named(test) else [f.family for f in test.schedule]
-    if others := ", ".join(sorted({*asked} - {*able})):
+    supported = (*swarm, *(("links.hold", "clients.timeout", "packets.delay") if holds else ()))
+    requested = (
+        parse(test.faults, model, beyond_tolerance=True) if _is_named(test) else [f.family for f in test.schedule]
+    )
+    if unsupported := ", ".join(sorted({*requested} - {*supported})):
         hint = "" if holds else "; partitions need --network nftables or proxies, and holds need proxies"
-        raise UsageError(f"faults: remote servers do not support {others}: choose from {', '.join(able)}{hint}")
+        raise UsageError(
+            f"faults: remote servers do not support {unsupported}: choose from {', '.join(supported)}{hint}"
+        )
     shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
     return replace(model, swarm=swarm, shapes=shapes, holds=holds)
 
@@ -125,13 +129,14 @@ def _is_named(test: Test) -> bool:
 
 
 def _abilities(test: Test) -> Capabilities:
-    able = msgspec.structs.replace(of_processes(test), database=True, directories=True, lacks=LACKS)
+    capabilities = msgspec.structs.replace(of_processes(test), database=True, directories=True, lacks=LACKS)
     if test.world == "remote" and test.network == "proxies":
-        return msgspec.structs.replace(able, networks=("proxies",), carried=CARRIED["proxies"])
-    if test.network == "loopback" and test.beyond_tolerance:  # else the fault model keeps cuts away
+        return msgspec.structs.replace(capabilities, networks=("proxies",), carried=CARRIED["proxies"])
+    # Within tolerance, the fault model already excludes partitions.
+    if test.network == "loopback" and test.beyond_tolerance:
         cuts = dict.fromkeys((*NEED_CUTS, "leaders"), f"this {_cannot_cut()}")
-        return msgspec.structs.replace(able, lacks=LACKS | cuts)
-    return able
+        return msgspec.structs.replace(capabilities, lacks=LACKS | cuts)
+    return capabilities
 
 
 def _simulated_abilities(test: Test) -> Capabilities:
@@ -153,10 +158,10 @@ def _provenance(system: System, test: Test) -> Provenance:
         return provenance(system.deploy.__module__, {})
     programs = programs_of(system.database)
     chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
-    said = versions(programs, find(programs, chosen))
+    program_versions = versions(programs, find(programs, chosen))
     for name, version in versions({name: programs[name] for name in newer}, newer).items():
-        said[f"{name} after the upgrade"] = version
-    return provenance(system.deploy.__module__, said)
+        program_versions[f"{name} after the upgrade"] = version
+    return provenance(system.deploy.__module__, program_versions)
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:

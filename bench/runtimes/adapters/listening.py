@@ -1,4 +1,4 @@
-"""Finds out at which addresses processes listen, to tell the user when a server is not where it should be."""
+"""Reads from /proc where processes listen, to tell the user when a server is not at its expected endpoint."""
 
 import os
 import re
@@ -11,13 +11,13 @@ from typing import Final
 LISTENS: Final = "0A"
 """The state of a listening socket in the kernel's tables."""
 ACCEPTS: Final = "00010000"
-"""The flag of one in the table of local sockets."""
+"""The flags of a listening socket in the Unix socket table."""
 UNCONNECTED: Final = "07"
 """The state of a UDP socket that receives from any sender."""
 
 
 def listening(pids: Iterable[int]) -> list[str]:
-    """Where these processes accept connections: addresses with ports, as in `127.0.0.1:7000`, and local sockets."""
+    """Return the TCP endpoints, such as `127.0.0.1:7000`, and the Unix sockets on which these processes listen."""
     return sorted({address for pid in pids for address in _of(pid)})
 
 
@@ -27,30 +27,31 @@ def udp_ports(pids: Iterable[int]) -> list[str]:
 
 
 def reaches(address: str, found: str) -> bool:
-    """Whether somebody who connects to the address gets to what listens at the place found: there, at all, or local."""
+    """Return whether the endpoint `found` serves `address`: it is that address, a wildcard, or a Unix socket."""
     host = _HOST.match(found)
     if host is None:
         return True
-    at = ip_address(host[1])
-    return at.is_unspecified or ip_address(address) in (at, getattr(at, "ipv4_mapped", None))  # as Java has them
+    bound = ip_address(host[1])
+    # Java binds IPv4-mapped IPv6 addresses.
+    return bound.is_unspecified or ip_address(address) in (bound, getattr(bound, "ipv4_mapped", None))
 
 
 def port_of(found: str) -> int | None:
-    """The port of a place at which a process listens; None for a local socket."""
+    """Return an endpoint's port, or None for a Unix socket."""
     return int(found.rpartition(":")[2]) if _HOST.match(found) else None
 
 
 def instead_of(address: str, port: int, found: Iterable[str]) -> str:
-    """Where a server listens that is not at this address and port: `9001, not at 8001`.
+    """Describe where a server listens instead of the expected endpoint, as in `9001, not at 8001`.
 
-    "" if it is there, or has no port at all. Addresses are named only if they are wrong.
+    Return "" if it listens on that endpoint, or on no TCP port. Addresses are included only if one is wrong.
     """
-    places = [each for each in found if port_of(each) is not None]
-    if not places or any(port_of(each) == port and reaches(address, each) for each in places):
+    endpoints = [each for each in found if port_of(each) is not None]
+    if not endpoints or any(port_of(each) == port and reaches(address, each) for each in endpoints):
         return ""
-    if all(reaches(address, each) for each in places):
-        return f"{' and '.join(dict.fromkeys(str(port_of(each)) for each in places))}, not at {port}"
-    return f"{' and '.join(places)}, not at {address}:{port}"
+    if all(reaches(address, each) for each in endpoints):
+        return f"{' and '.join(dict.fromkeys(str(port_of(each)) for each in endpoints))}, not at {port}"
+    return f"{' and '.join(endpoints)}, not at {address}:{port}"
 
 
 _HOST: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
@@ -78,7 +79,7 @@ def _of(pid: int) -> Iterator[str]:
 
 
 def _files(pid: int) -> Iterator[str]:
-    """What the open files of a process are called, as in `socket:[12345]`."""
+    """Yield the link targets of a process's file descriptors, such as `socket:[12345]`."""
     folder = Path(f"/proc/{pid}/fd")
     for name in os.listdir(folder):
         with suppress(FileNotFoundError):  # closed meanwhile
@@ -86,8 +87,8 @@ def _files(pid: int) -> Iterator[str]:
 
 
 def _readable(local: str) -> str:
-    """An address as the kernel writes it, in words of 32 bits in the machine's order: `0100007F:1B58`."""
+    """Convert an endpoint from the kernel's little-endian 32-bit words: `0100007F:1B58` becomes `127.0.0.1:7000`."""
     address, _, port = local.partition(":")
     words = (address[start : start + 8] for start in range(0, len(address), 8))
-    found = ip_address(b"".join(bytes.fromhex(word)[::-1] for word in words))
-    return f"{found}:{int(port, 16)}" if found.version == 4 else f"[{found}]:{int(port, 16)}"
+    ip = ip_address(b"".join(bytes.fromhex(word)[::-1] for word in words))
+    return f"{ip}:{int(port, 16)}" if ip.version == 4 else f"[{ip}]:{int(port, 16)}"

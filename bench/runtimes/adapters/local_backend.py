@@ -59,22 +59,22 @@ class RealTime(Backend):
         self._routes = Routes(workspace.path)
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
-        """Raises UsageError if the test has faults of clocks or files, and the server's program does not ask libc."""
+        """Create a server. Raises UsageError if the test has clock or file faults and the program bypasses libc."""
         name, test = site.name, self.setting.test
         site = replace(site, dial=partial(self._dial, name))
         site.directory.mkdir()
-        deceits = named(test, (*CLOCKS, *DISKS))
-        if deceits and (reason := objection(commands_of(self.database, site)[0][0])):
-            raise UsageError(f"faults: {', '.join(sorted(deceits))}: {reason}")
+        shim_faults = named(test, (*CLOCKS, *DISKS))
+        if shim_faults and (reason := objection(commands_of(self.database, site)[0][0])):
+            raise UsageError(f"faults: {', '.join(sorted(shim_faults))}: {reason}")
         prefix = (*self.network.prefix(name), *dying_with_us())
         server = LocalServer(self.database, site, log, prefix, self.workspace.own, deliver)
         syncs = bool(named(test, ["power"]))
         route = partial(self._route, name) if isinstance(self.network, Proxies) else None
         if syncs or route:
             server.interceptor = Interceptor(self.directory / f"{name}.calls", syncs=syncs, route=route)
-        if deceits.intersection(CLOCKS):
+        if shim_faults.intersection(CLOCKS):
             server.clock = ClockShim(self.directory / f"{name}.clock")
-        if deceits.intersection(DISKS):
+        if shim_faults.intersection(DISKS):
             server.disk = DiskShim(self.directory / f"{name}.disk", site.directory, test.seed)
         return server
 
@@ -93,26 +93,26 @@ class RealTime(Backend):
         self._routes.close()
 
     def _address(self, number: int, name: str) -> str:
-        """Where a server is to be found, with all its ports. On loopback there is a whole network of addresses."""
+        """Return a separate IP address for the server, so that all its ports are free. Loopback offers all of 127/8."""
         if not isinstance(self.network, Loopback | Proxies):
             return self.network.address(name)
         high, low = divmod(os.getpid() % 0x4000, 256)
         return f"127.{64 + high}.{low}.{number}"
 
     def _dial(self, node: str, address: str, port: int, timeout: float) -> socket.socket:
-        """Connect from the node's network, for the methods of the database that run in the bench."""
-        end = self.network.new_socket(node)
+        """Connect from the node's network. Used by the adapter methods that run in Splitbrain's process."""
+        sock = self.network.new_socket(node)
         try:
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            end.settimeout(timeout)
-            end.connect(self._route(node, (address, port)))
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.settimeout(timeout)
+            sock.connect(self._route(node, (address, port)))
         except OSError as error:
-            end.close()
+            sock.close()
             raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
         except BaseException:
-            end.close()
+            sock.close()
             raise
-        return end
+        return sock
 
-    def _route(self, node: str, place: tuple[str, int]) -> tuple[str, int]:
-        return self.network.relay(node, self.addresses, place) if isinstance(self.network, Proxies) else place
+    def _route(self, node: str, endpoint: tuple[str, int]) -> tuple[str, int]:
+        return self.network.relay(node, self.addresses, endpoint) if isinstance(self.network, Proxies) else endpoint

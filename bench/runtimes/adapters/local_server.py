@@ -26,9 +26,9 @@ from .server import Server
 
 
 class LocalServer(Server):
-    """`prefix` is put before each of its commands, and `own` is told each process that they start.
+    """A local server. `prefix` is prepended to each command, and `own` is called with the pid of each started process.
 
-    The shims `clock`, `disk` and `interceptor` are set before the start, if the test has faults that need them.
+    The shims `clock`, `disk` and `interceptor` are set before the start if the test's faults need them.
     """
 
     disk: DiskShim | None
@@ -61,7 +61,7 @@ class LocalServer(Server):
         self.site.directory.mkdir()
 
     def start_processes(self) -> None:
-        if self._pids:  # the version before an upgrade has had its time to shut down
+        if self._pids:  # After an upgrade: the old version's shutdown period is over.
             self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         self.commands = commands_of(self.database, self.site)

@@ -18,15 +18,15 @@ from .adapter_errors import calling
 from .server import Server
 
 ANSWER: Final = 5.0
-"""Seconds that a server has for a change of members."""
+"""The timeout of one membership request, in seconds."""
 AGAIN: Final = 0.25
 """Seconds between two attempts."""
 
 
 class Members:
-    """Changes go on while clients and other faults do, so the world calls `advance` often.
+    """Runs membership changes concurrently with clients and other faults. The runtime must call `advance` often.
 
-    `caller` calls the database from the network of a server. `start` starts the processes of a server.
+    `caller` calls the adapter from a server's network. `start` starts a server's processes.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class Members:
         self.advance()
 
     def advance(self) -> None:
-        """Take the next steps. Raises ContractError if the database's code goes wrong."""
+        """Advance each pending change. Raises ContractError if the adapter's code fails."""
         for name, change in list(self._changes.items()):
             try:
                 next(change)
@@ -66,7 +66,7 @@ class Members:
         self._closed.set()
 
     def _change(self, server: Server) -> Iterator[None]:
-        """The steps for one server. Yields whenever it has to wait."""
+        """Remove, wipe and re-add one server. Yield whenever a step has to wait."""
         yield from self._request(adapter_calls.remove_member, server, "removed")
         server.end_processes()
         while not server.up:
@@ -80,12 +80,12 @@ class Members:
             yield
         server.outside, server.joining = False, True
         self._start(server.name)
-        while not server.ready:  # many servers give up if a fault keeps them from the others while they join
+        while not server.ready:  # Many servers exit if a fault isolates them while they join.
             if server.up and (code := server.exit_code) is not None:
                 note = f"{server.name} exited {ending(code)} while joining the cluster, and was restarted; see its log"
                 self.notes += [note] * (note not in self.notes)
-                again = self._clock.now + SECOND
-                while self._clock.now < again or server.blocked:
+                retry_at = self._clock.now + SECOND
+                while self._clock.now < retry_at or server.blocked:
                     yield
                 if server.up and server.exit_code is not None:
                     self._start(server.name)

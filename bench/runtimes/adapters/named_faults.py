@@ -1,4 +1,4 @@
-"""Finds the families of faults that a test names, because servers must be prepared for some of them."""
+"""Finds the fault families that a test requests explicitly, because servers must be prepared for some of them."""
 
 from collections.abc import Collection
 
@@ -8,7 +8,7 @@ from ...definition.test import Test
 
 
 def named(test: Test, families: Collection[Family]) -> set[Family]:
-    """Those of the families that the test names."""
+    """Return the subset of `families` that the test requests, by full name or by prefix."""
     faults = (*test.schedule, *(test.plan.faults if test.plan else ()))
     names = {fault.family for fault in faults} | {name.strip() for name in test.faults.split(",") if not test.schedule}
     return {family for family in families for name in names if family == name or family.startswith(f"{name}.")}

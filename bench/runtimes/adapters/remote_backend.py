@@ -79,7 +79,7 @@ class OnHosts(Backend):
         """The hosts behind a jump host or a translated address. Workers reach them through SSH, with any driver."""
         self._servers: dict[str, RemoteServer] = {}
         self._units: set[int] = set()
-        """The faults of which hosts were told. A host's counts of others are ignored."""
+        """The ids of the faults that were sent to hosts. A host's counts for other ids are ignored."""
 
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name], deliver)
@@ -109,7 +109,7 @@ class OnHosts(Backend):
         agent, line = self._agents[name], self._lines[name]
         addresses = {server: each.listens for server, each in self._agents.items()}
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
-        answer = line.ask(
+        response = line.ask(
             Setup(
                 system=self._relocations.get(test.system, test.system),
                 project=agent.project,
@@ -122,8 +122,8 @@ class OnHosts(Backend):
                 proxies=test.seed if test.network == "proxies" else None,
             )
         )
-        self._versions[name] = ", ".join(answer.words)
-        yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in answer.problems)
+        self._versions[name] = ", ".join(response.words)
+        yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in response.problems)
         if [*addresses.values()].count(agent.listens) > 1 or ":" in agent.listens:
             yield f"{agent.host}: its address is {agent.listens}: each host needs its own IPv4 address"
         if port := ports_of(system.database).get(deployment.groups[name]):
@@ -141,12 +141,12 @@ class OnHosts(Backend):
 
     def _ask(self, name: str, request: LinkRequest) -> HostResponse:
         self._units.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)
-        answer = self._servers[name].ask(request)
-        return HostResponse(counts={unit: count for unit, count in answer.counts.items() if unit in self._units})
+        response = self._servers[name].ask(request)
+        return HostResponse(counts={unit: count for unit, count in response.counts.items() if unit in self._units})
 
-    def _route(self, place: tuple[str, int]) -> tuple[str, int]:
-        address, port = place
+    def _route(self, endpoint: tuple[str, int]) -> tuple[str, int]:
+        address, port = endpoint
         try:
-            return entrance(self._hidden[address].dial(port, CONNECT)) if address in self._hidden else place
+            return entrance(self._hidden[address].dial(port, CONNECT)) if address in self._hidden else endpoint
         except OSError as error:
             raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None

@@ -1,4 +1,4 @@
-"""A server of a database on a remote host, as the bench sees it. The other side is `external/host.py`."""
+"""The local handle of a database server on a remote host. The remote side is `host.py`."""
 
 import select
 import threading
@@ -20,11 +20,11 @@ from .host import HostResponse, LinkRequest, Setup
 from .server import POLL_INTERVAL, Server, Tell
 
 PATIENCE: Final = 180.0
-"""Seconds that a host has for a request. The longest one creates the database's files."""
+"""The timeout of a request to a host, in seconds. The slowest request creates the database's files."""
 
 
 class HostLine:
-    """The line to the process that runs a server on the agent's host. `lost` says why it has ended, if it has."""
+    """The connection to the process that runs a server on the agent's host. Once it ends, `lost` holds the reason."""
 
     def __init__(self, agent: RemoteAgent, name: str) -> None:
         self.agent = agent
@@ -33,7 +33,7 @@ class HostLine:
         agent.tell("spawn", id=name, module=host.__name__, log=f"{name}.host", tidies=True)
 
     def ask(self, request: Setup | LinkRequest | str) -> HostResponse:
-        """The answer to a request. It is empty if the line is lost."""
+        """Send a request and return the response, which is empty if the connection is lost."""
         if not self.lost:
             try:
                 self._line.sendall(msgspec.json.encode(request) + b"\n")
@@ -111,20 +111,20 @@ class RemoteServer(Server):
 
     def ask(self, verb: LinkRequest | str) -> HostResponse:
         with self._lock:
-            answer = latest = self._exchange(verb)
+            response = latest = self._exchange(verb)
             while latest.has_more:
                 latest = self._exchange("look")
-        if answer.problems:
-            raise ContractError(f"{self.name} on {self._line.agent.host}: {answer.problems[0]}")
-        return answer
+        if response.problems:
+            raise ContractError(f"{self.name} on {self._line.agent.host}: {response.problems[0]}")
+        return response
 
     def _exchange(self, verb: LinkRequest | str) -> HostResponse:
-        """Send one request, and take in the server's news that come with every answer."""
-        answer = self._line.ask(verb)
-        if answer.log:
+        """Send one request, and process the log output, assertions and exit code that every response carries."""
+        response = self._line.ask(verb)
+        if response.log:
             with self.log.open("ab") as log:
-                log.write(answer.log)
-        for chunk in answer.assertions:
+                log.write(response.log)
+        for chunk in response.assertions:
             self._deliver(chunk)
-        self._code = answer.ended
-        return answer
+        self._code = response.ended
+        return response

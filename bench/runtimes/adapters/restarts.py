@@ -1,4 +1,7 @@
-"""Starts the servers of groups with `restart` again after they have ended by themselves, with Docker's delays."""
+"""Restarts exited servers according to their group's `restart` policy, with Docker's backoff.
+
+A *life* is the time from one start of a server to its exit. A *false start* is a life that fails within `STARTED`.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -13,14 +16,14 @@ from .server import Server
 FIRST_DELAY: Final = 100 * MILLISECOND
 LONGEST_DELAY: Final = 60 * SECOND
 STABLE: Final = 10 * SECOND
-"""After a life of this length, the delays begin again with the first."""
+"""A life of this length resets the backoff to `FIRST_DELAY`."""
 STARTED: Final = 3 * SECOND
 """A server that fails sooner has not started."""
 
 
 @dataclass
 class _Life:
-    """The present life of a server. Times are those of the machine, because a run's time begins after the start."""
+    """A server's current life. Times are absolute, because the run's clock is reset after startup."""
 
     number: int = 0
     began: int = 0
@@ -32,7 +35,7 @@ class _Life:
 
 
 class Restarts:
-    """The world calls `advance` often. A server that waits for its restart counts as up, so faults can still hit it."""
+    """The runtime must call `advance` often. A server awaiting its restart counts as up, so faults can hit it."""
 
     def __init__(self, servers: Iterable[Server], start: Callable[[str], None], clock: RunClock) -> None:
         self._lives = {server: _Life() for server in servers if server.group.restart != "no"}
@@ -61,7 +64,7 @@ class Restarts:
                 self._start(server.name)
 
     def false_starts(self) -> dict[Server, int]:
-        """The servers that have failed at once and have not started since, each with the number of these failures."""
+        """Return the number of consecutive false starts of each server that has not started successfully since."""
         return {server: life.false_starts for server, life in self._lives.items() if life.false_starts}
 
     def warnings(self) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Leads the connections of workers to other places than those that they name, such as proxies and tunnels."""
+"""Redirects the connections of workers, for example to proxies or tunnels."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +15,7 @@ class Routes:
         self._interceptors: dict[str, Interceptor] = {}
 
     def place(self, node: str, route: Callable[[tuple[str, int]], tuple[str, int]]) -> WorkerLocation:
-        """The place of the node's workers. `route` gives the address and port that they get for those they name."""
+        """Return the location of the node's workers. `route` maps a requested (address, port) to the actual one."""
         if node not in self._interceptors:
             self._interceptors[node] = Interceptor(self._workspace / f"{node}.connects", route=route)
         return WorkerLocation(interceptor=self._interceptors[node].path)

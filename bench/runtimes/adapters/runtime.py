@@ -69,7 +69,7 @@ MAX_ROLE_POLL_SECONDS = 3.2
 
 
 class AdapterRuntime(BaseRuntime[FaultInjector]):
-    """The servers of a database, and clients c0, c1, …, each in a process of its own.
+    """Runs a database's servers and the clients c0, c1, … as separate processes.
 
     `new_backend` decides where they run, and whether time is real or virtual. Leftovers of killed runs are removed
     first.
@@ -209,7 +209,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
             self._inbox.invoked(self._clients[action.thread], action.op)
 
     def _return_to_own_server(self, action: Invoke) -> None:
-        """A client may have followed the leader for a write. A new connection begins at its own server again."""
+        """Reconnect a client to its own server before a read, because it may have followed the leader for a write."""
         if action.op.f not in READS:
             self._readers.discard(action.thread)
         elif action.thread not in self._readers:
@@ -225,7 +225,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._backend.listen(count, lambda: self._reports.append(PacketArrived()))
 
     def _heal(self) -> None:
-        """Clients of a server that has stopped for good move to the others, unless faults went beyond the model."""
+        """End all faults. Reassign the clients of servers that stay down, unless the test is beyond tolerance."""
         self._poll_servers()
         super()._heal()
         self._healing = self._is_healed = True
@@ -242,10 +242,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
         self._contacts.update(zip(stranded, cycle(up)))
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
-
-        Returns its reports, or [] if there are none up to `until`.
-        """
+        """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
         self._poll_servers()
         if self._healing and not self._reports:
             self._backend.await_network()
@@ -385,7 +382,7 @@ class AdapterRuntime(BaseRuntime[FaultInjector]):
                 self._exited(name, f"{name} exited unexpectedly", server.crash_origin(), details)
 
     def _exited(self, name: str, sentence: str, origin: Origin, details: str = "") -> None:
-        """A damaged server stays down. If it ends after the heal, its clients have not moved to the others yet."""
+        """Report a crash. A damaged server stays down, so reassign its clients if `_heal` has already run."""
         excuse = self._injector.exited(name)
         self._has_crashed |= not excuse
         log = last_log_lines(self._servers[name])

@@ -1,4 +1,4 @@
-"""Follows which servers take the clients' reads and writes, as far as the back end sees their connections."""
+"""Tracks which servers receive the clients' reads and writes, if the backend can see their connections."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
@@ -12,14 +12,14 @@ ENOUGH_READS: Final = 20
 
 
 class ServedRequests:
-    """`partners` gives the servers with which the client of an operation has talked during it, the latest last.
+    """`partners` returns the servers that a client contacted during an operation, most recent last.
 
-    A server that rejects or redirects a read counts as asked: it had its chance to return a stale value.
+    A server that rejects or redirects a read counts as contacted: it had its chance to return a stale value.
     """
 
     def __init__(self, servers: Iterable[str], partners: Callable[[Invocation], Sequence[str]]) -> None:
         self.aimer: CrashPointSelector | None = None
-        """Is told of acknowledged writes."""
+        """Receives the invocation time of each server's last acknowledged write."""
         self._servers = list(servers)
         self._partners = partners
         self.forget_reads()
@@ -29,11 +29,11 @@ class ServedRequests:
 
     def completed(self, op: Invocation, *, is_ok: bool) -> None:
         if op.f in READS:
-            if self._unread and (asked := self._partners(op)):
+            if self._unread and (contacted := self._partners(op)):
                 self._reads += 1
-                self._unread = [name for name in self._unread if name not in asked]
-        elif is_ok and self.aimer is not None and (asked := self._partners(op)):
-            self.aimer.last_writes[asked[-1]] = op.time
+                self._unread = [name for name in self._unread if name not in contacted]
+        elif is_ok and self.aimer is not None and (contacted := self._partners(op)):
+            self.aimer.last_writes[contacted[-1]] = op.time
 
     @property
     def warning(self) -> str:

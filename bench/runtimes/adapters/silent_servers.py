@@ -32,11 +32,11 @@ def silence_warning(
     began: int,
     sockets: Mapping[str, OtherSockets],
 ) -> str:
-    """A warning that names these servers and the addresses that nobody answered; "" if there are no such servers.
+    """Return a warning that lists the servers without peer traffic and the addresses that did not respond, or "".
 
-    `machines` has the machine of each server, whose own traffic counts and not that of the adapter. A replica must have
+    `machines` maps each server to its machine number, so that the adapter's traffic is not counted. A replica must have
     had traffic since the clients `began`, because a rejected join is traffic too. For a server that is alone in its
-    group, such as a configuration master, traffic during the start is enough.
+    group, such as a configuration master, traffic during startup is enough.
     """
     last_traffic = dict.fromkeys(machines, -1)
     failed: dict[str, list[Route]] = {}

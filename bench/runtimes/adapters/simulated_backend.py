@@ -54,7 +54,7 @@ FIRST: Final = IPv4Address("198.18.0.1")
 OF_WORKERS: Final = (adapter_calls.__name__, "encodings.idna")
 """The modules that nearly every worker needs. Python loads the second one at its first connection."""
 BACKOFF: Final = 3
-"""In one of so many runs, TCP resends with the backoff of Linux after a long cut."""
+"""In about one of this many runs, TCP retransmits with Linux's backoff after a long partition."""
 
 
 class VirtualTime(Backend):
@@ -63,7 +63,7 @@ class VirtualTime(Backend):
     clock: SimulatedClock
     network: Relay
     mailbox: SimulatedMailbox[Completed | Server | BaseException]
-    calm_look = 0.4  # under the tracer, a look costs as much as an operation
+    calm_look = 0.4  # Under the tracer, a poll costs as much as an operation.
 
     def __init__(self, setting: RuntimeConfig, workspace: Workspace) -> None:
         require_tracer()
@@ -134,7 +134,7 @@ class VirtualTime(Backend):
         return self._simulation
 
     def begin(self, injector: FaultInjector) -> None:
-        """The set-up becomes durable, as it would if it were long ago. So a power failure loses no table."""
+        """Sync the setup to disk, so that a power failure loses no table, and connect the injector's triggers."""
         self._simulation.tracer.sync()
         if self._capture is not None:
             self._capture.begin()
@@ -171,15 +171,17 @@ class VirtualTime(Backend):
         return self._machines[name].release()
 
     def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
-        found: defaultdict[str, list[str]] = defaultdict(list)
+        servers_by_limit: defaultdict[str, list[str]] = defaultdict(list)
         for name, server in servers.items():
             for limit in limits_in(server.log, self._simulation.date, error):
-                found[limit].append(name)
+                servers_by_limit[limit].append(name)
             if host := self.network.name_server and self.network.name_server.unknown.get(name):
-                found[f"tried to resolve {host}, which is not a service in this run"].append(name)
-            if place := self.network.outside.get(name):
-                found[f"tried to connect to {place}, but no address outside the run can be reached"].append(name)
-        return [*self._simulation.remarks, *with_subjects(found)]
+                servers_by_limit[f"tried to resolve {host}, which is not a service in this run"].append(name)
+            if endpoint := self.network.outside.get(name):
+                servers_by_limit[
+                    f"tried to connect to {endpoint}, but no address outside the run can be reached"
+                ].append(name)
+        return [*self._simulation.remarks, *with_subjects(servers_by_limit)]
 
     def partners(self, op: Invocation) -> list[str]:
         origin = self._simulation.now - self.clock.now
@@ -193,7 +195,7 @@ class VirtualTime(Backend):
         return bypass_warning(sockets) or silence_warning(self.network.contacts, machines, groups, origin, sockets)
 
     def completed(self, record: RuntimeRecord) -> RuntimeRecord:
-        """The warnings name what was not simulated. The hash is of all packets, with their times."""
+        """Add the trace, whose hash covers all packets and their times, and warnings about unsimulated features."""
         relay, simulation = self.network, self._simulation
         origin = simulation.now - self.clock.now  # The history begins when the servers are ready.
         packets, digest = relay.arrivals
@@ -228,9 +230,9 @@ class VirtualTime(Backend):
             self._log.unlink()
 
     def _name_hosts(self) -> None:
-        """The host names of a group lead to each of its servers.
+        """Register host names. A group's host names resolve to all its servers.
 
-        The names of containers, as in `shop-api-2`, depend on the project's folder. So only the name server has them.
+        Container names such as `shop-api-2` depend on the project's folder, so only the name server knows them.
         """
         aliases, own_names, containers = [], [], []
         for name, group in self.database.groups.items():
@@ -246,7 +248,7 @@ class VirtualTime(Backend):
             self.network.name_server = NameServer(known, stream(self.setting.test.seed, "names"))
 
     def _log_lines(self, origin: int) -> tuple[LogLine, ...]:
-        """The lines that the servers wrote from this time of the simulation on. Their own clocks may be wrong."""
+        """Return the log lines since `origin`, stamped with simulation time, because server clocks may be skewed."""
         lines: list[LogLine] = []
         for server, log in self._log_times.items():
             own = (LogLine(server, time - origin, text[:LONGEST_LINE]) for time, text in log.lines(origin))

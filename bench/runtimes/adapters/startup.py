@@ -130,7 +130,10 @@ class ClusterStartup:
             self._clock.sleep(seconds_of("head_start", server.group.head_start))
 
     def _wait_until_started(self) -> None:
-        """A worker without a port is ready at once. If it cannot start, its undone work must not count as a bug."""
+        """Watch for early exits and restart loops.
+
+        A worker without a port is ready at once. If it cannot start, its unfinished work must not count as a bug.
+        """
         earlier, deadline = self._restarts.false_starts(), self._clock.now + STARTED
         while (failing := self._restarts.false_starts()) or self._clock.now < deadline:
             for server in self._servers.values():

@@ -33,7 +33,7 @@ from .silent_servers import USE_ENDPOINT
 T = TypeVar("T")
 
 PATIENCE: Final = 120.0
-"""Virtual seconds that the adapter has to make the server's files, or its commands."""
+"""The timeout for the adapter's `prepare` and `commands`, in virtual seconds."""
 ONLY_IPV6: Final = "Clients connect over IPv4, but a socket bound to `::` with IPV6_V6ONLY is reachable only at ::1"
 AFTER_ZEROS: Final = (
     "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
@@ -42,10 +42,10 @@ AFTER_ZEROS: Final = (
 
 
 class TracedServer(Server):
-    """`directory` is the server's directory as the bench sees it. Programs know it by the name in the site.
+    """`directory` is the server's directory as Splitbrain sees it. Traced programs see it as `site.directory`.
 
-    So the adapter's methods that use the directory run in a worker too, which `caller` gives. Programs that they
-    start, such as initdb, then get their random numbers from the seed.
+    Adapter methods that use the directory therefore run in a traced worker, created by `caller`. Programs that they
+    start, such as initdb, then also get their random numbers from the seed.
     """
 
     disk: TracedDisk
@@ -96,12 +96,12 @@ class TracedServer(Server):
 
     @property
     def is_shutting_down(self) -> bool:
-        """Whether a deployment has asked it to end, and it uses its grace period."""
+        """Whether a deployment has signaled the server to stop, and it is still running in its grace period."""
         return not self.up and self.machine.up and self.exit_code is None and self._simulation.now < self._grace_ends
 
     def start_processes(self) -> None:
         self._relay.restore_power(self.name)
-        self.end_processes()  # the version before an upgrade has had its time to shut down
+        self.end_processes()  # After an upgrade: the old version's shutdown period is over.
         self.commands, environment = self._call(adapter_calls.commands)
         self.disk.mount()
         for command in self.commands:
@@ -127,19 +127,19 @@ class TracedServer(Server):
         return self.machine.code
 
     def listens_at(self) -> list[str]:
-        """One of its `localhost_ports` is reached at its address, even if it is bound to the loopback."""
+        """Return its endpoints. `localhost_ports` are reachable at its address even if bound to loopback."""
         routed = self.site.localhost_ports.get(self.name, ())
-        places = self.machine.listens_at()
-        return [f"{self.site.address}:{port_of(each)}" if port_of(each) in routed else each for each in places]
+        endpoints = self.machine.listens_at()
+        return [f"{self.site.address}:{port_of(each)}" if port_of(each) in routed else each for each in endpoints]
 
     def udp_ports(self) -> list[str]:
         return [*self._other_sockets().udp_ports] if self.counts_udp_ports else []
 
     def hints(self) -> list[str]:
-        places = self.listens_at()
-        only_six = ONLY_IPV6 if places and all(place.startswith("[::1]") for place in places) else ""
-        hints = [misplaced(self.commands, self._directory), only_six, *self._simulation.remarks]
-        if not places and self.exit_code is None and (paths := self._other_sockets().unix_paths):
+        endpoints = self.listens_at()
+        ipv6_hint = ONLY_IPV6 if endpoints and all(endpoint.startswith("[::1]") for endpoint in endpoints) else ""
+        hints = [misplaced(self.commands, self._directory), ipv6_hint, *self._simulation.remarks]
+        if not endpoints and self.exit_code is None and (paths := self._other_sockets().unix_paths):
             hints.append(f"Its Unix socket {paths[0]} is not on the simulated network: {USE_ENDPOINT}")
         return [*filter(None, hints)]
 
@@ -166,7 +166,7 @@ class TracedServer(Server):
         return self._simulation.tracer.other_sockets(self.machine.number)
 
     def _shut_down(self) -> None:
-        """As `docker stop` does, which also ends a pause."""
+        """Act like `docker stop`: resume the server, send its stop signal, and kill it after the grace period."""
         life, grace = self.lives, length_of("grace", self.group.grace)
 
         def end() -> None:

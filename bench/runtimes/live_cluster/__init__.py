@@ -1,1 +1,1 @@
-"""The world of a cluster that already runs, whose faults are commands of other tools."""
+"""The runtime for a cluster that is already running. Faults are injected by running other tools' commands."""

@@ -1,4 +1,4 @@
-"""Restores the clusters of runs whose bench and guardian were both killed, or whose undo failed."""
+"""Restores a cluster after a run whose main and cleanup processes were both killed, or whose undo failed."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,7 +22,7 @@ LONG: Final = 120
 
 
 def restore(ledger: UndoLog, say: Callable[[str], None]) -> bool:
-    """Undo the faults of a run and remove its data, and say what was done. Returns whether all is as it was."""
+    """Undo a run's faults and remove its data, reporting to `say`. Return whether the cluster is fully restored."""
     try:
         run = ledger.run()
         if ledger.is_held("guardian"):
@@ -51,13 +51,13 @@ def restore(ledger: UndoLog, say: Callable[[str], None]) -> bool:
 
 
 def _undone(step: UndoableCommand) -> str:
-    """The undo itself, unless it is a long script, as those of partitions between containers are."""
+    """Describe an undone step by its command, or by its name if the command is long, as for container partitions."""
     command = shown(step.undo)
     return f"ran {command}" if len(command) < LONG else f"undid {step.name}"
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:
-    """The passwords from the cluster's file, if that still describes it, or else from its containers or variables."""
+    """Recover passwords from the cluster file if it still matches, or else from the containers or the environment."""
     login = {}
     with suppress(UsageError):
         if "://" not in cluster.source and (now := cluster_of(cluster.source)).servers <= cluster.servers:

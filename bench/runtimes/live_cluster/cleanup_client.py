@@ -1,4 +1,4 @@
-"""The bench's side of the guardian (cleanup_process.py): starts its process, and sends it requests."""
+"""Starts the guardian (cleanup_process.py), and sends it requests."""
 
 import os
 import subprocess
@@ -22,7 +22,7 @@ GONE: Final = Result(("the cleanup process, which also runs the fault commands, 
 
 
 class GuardianLine:
-    """A guardian in a session of its own, so that signals from the terminal do not reach it. Safe for threads."""
+    """A thread-safe connection to the guardian, which runs in a new session to avoid signals from the terminal."""
 
     def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
         self.gone = False
@@ -42,7 +42,7 @@ class GuardianLine:
         self._reader.start()
 
     def ask(self, verb: Verb, steps: Sequence[UndoableCommand] = ()) -> Future[Result]:
-        """Call a method of the guardian. The result is GONE if the guardian ends before it answers."""
+        """Call a method of the guardian. The result is `GONE` if the guardian exits before it responds."""
         future: Future[Result] = Future()
         with self._lock:
             if self.gone:
@@ -54,7 +54,7 @@ class GuardianLine:
         return future
 
     def close(self) -> None:
-        """Send no more requests. The guardian restores the cluster unless it was asked to, and ends."""
+        """Close the connection. The guardian then restores the cluster, unless already asked to, and exits."""
         assert self._process.stdin is not None
         with self._lock, suppress(OSError):
             busy = bool(self._open)

@@ -1,9 +1,11 @@
-"""The guardian runs every command of a run, and restores the cluster when the bench ends, however that happens.
+"""The *guardian*: a process that runs a run's fault commands, and restores the cluster however Splitbrain exits.
 
     python -m splitbrain.bench.runtimes.live_cluster.cleanup_process ID
 
-It reads JSON Lines from the bench: first the passwords, then requests. The end of its input means that the bench is
-gone. `splitbrain clean` uses the same class for a run whose guardian was killed too.
+It reads JSON Lines from Splitbrain: first the passwords, then requests. End of input means that Splitbrain has exited.
+`splitbrain clean` uses the same class if the guardian was killed too.
+
+A *step* is a command with its undo command. The *ledger* (`UndoLog`) stores the steps that still have to be undone.
 """
 
 import os
@@ -38,18 +40,18 @@ from .undo_log import UndoableCommand, UndoLog
 COMMAND: Final = 120.0
 """Seconds that a command of a cluster file may take."""
 GRACE: Final = 2.0
-"""Seconds that a command which begins a fault may go on after the run has ended, before it is stopped and undone."""
+"""Seconds that a fault command may keep running after the run has ended, before it is stopped and undone."""
 RETURN: Final = 20.0
 """Seconds that servers have to come back after the last undo, and then to remove the run's data."""
 ANSWER: Final = 5.0
 SETTLE: Final = 1.0
-"""Seconds for the requests that waited behind a fault to be carried out, before the run's data is removed."""
+"""Seconds to wait before removing the run's data, so that requests delayed by a fault can complete."""
 
 Verb: TypeAlias = Literal["begin", "undo", "settle", "fetch", "restore"]
 
 
 class Request(msgspec.Struct, frozen=True):
-    """A call of the guardian's method `verb`. The answer is the pair of `number` and the result."""
+    """A call of the guardian's method `verb`. The response is the pair (`number`, result)."""
 
     number: int
     verb: Verb
@@ -57,7 +59,7 @@ class Request(msgspec.Struct, frozen=True):
 
 
 class Guardian:
-    """Begins and undoes the steps of a run. Steps of different nodes run at the same time, those of one in turn."""
+    """Runs and undoes steps: concurrently across nodes, and sequentially for each node."""
 
     def __init__(self, ledger: UndoLog, secrets: Mapping[str, str]) -> None:
         self._ledger = ledger
@@ -77,11 +79,11 @@ class Guardian:
         return self._ended < inf
 
     def begin(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Write down each step's undo, then run its command."""
+        """Record each step in the ledger if it has an undo command, then run it."""
         return self._each(self._begin, steps)
 
     def undo(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Run the undo of the steps that are in force. A command that failed may have had its effect, so it counts."""
+        """Undo the steps that are in the ledger, including failed ones, which may still have taken effect."""
         if steps and (problem := self._inspector.other_engine()):
             return Result((self._cluster.masked(problem),))
         # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
@@ -90,9 +92,10 @@ class Guardian:
         return _joined([self._each(self._undo, batch) for batch in batches])
 
     def settle(self, steps: Sequence[UndoableCommand]) -> Result:
-        """Note that the nodes of these steps answer again.
+        """Remove these steps from the ledger, because their nodes respond again.
 
-        If an undo has failed, its container must run too: the command may have hit one that clients do not see.
+        If a step's undo failed, its container must be running too: the command may have hit one that clients cannot
+        see.
         """
         for step in steps:
             if step in self._undone or not self._inspector.may_be_stopped(step.node):
@@ -104,9 +107,9 @@ class Guardian:
         return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
 
     def restore(self, _: Sequence[UndoableCommand] = ()) -> Result:
-        """Undo all faults, remove the run's data, and compare the containers with those at the start.
+        """Undo all faults, remove the run's data, and compare the containers with their initial state.
 
-        After a problem the ledger stays for another try. After a difference it stays until the user has been told.
+        The ledger is kept after a problem, for a retry, and after a difference, until it has been reported.
         """
         self._ended = time.monotonic()
         disturbed = any(turn.locked() for turn in self._turns.values()) or bool(self._ledger.steps())
@@ -144,7 +147,7 @@ class Guardian:
         return min(RETURN, self._cluster.recovery_time / 1e9)
 
     def _require_no_command(self) -> None:
-        """A command of a guardian that was killed goes on, and its fault could begin after the undo."""
+        """Raise if a killed guardian's command is still running, because its fault could begin after the undo."""
         with self._ledger.locked("commands", wait=False):
             pass
 
@@ -203,7 +206,7 @@ class Guardian:
         return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
 
     def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
-        """A server that is away may still carry out a write when it returns, so that counts as a problem."""
+        """Remove the run's data, and return any problems. An unrecovered server is one: it may apply a write later."""
         client = client_of(cluster)
         sites = sites_of(cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
 
@@ -219,16 +222,18 @@ class Guardian:
             return error and f"{site.name} has not recovered: {error}"
 
         with ThreadPoolExecutor(len(sites)) as pool:
-            away = list(pool.map(wait_for, sites))
+            recovery_problems = list(pool.map(wait_for, sites))
         time.sleep(SETTLE * disturbed)
-        back = [site for site, problem in zip(sites, away, strict=True) if not problem]
-        turns = cycle(back)
-        error = self._retried(lambda: client.remove(next(turns))) if back else "no server has recovered"
+        recovered = [site for site, problem in zip(sites, recovery_problems, strict=True) if not problem]
+        turns = cycle(recovered)
+        error = self._retried(lambda: client.remove(next(turns))) if recovered else "no server has recovered"
         data = client.data.format(prefix=self._run.prefix)
-        return tuple(filter(None, (*away, error and f"the run's data ({data}) could not be removed: {error}")))
+        return tuple(
+            filter(None, (*recovery_problems, error and f"the run's data ({data}) could not be removed: {error}"))
+        )
 
     def _retried(self, act: Callable[[], None]) -> str:
-        """Try until it succeeds or the time is up. Returns the last error, or ""."""
+        """Retry `act` until it succeeds or the time limit expires. Return the last error, or "" on success."""
         end = time.monotonic() + self._patience
         while True:
             try:
@@ -249,7 +254,7 @@ def main() -> None:
     """Serve the bench until it is gone."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, frame: None)  # not SIG_IGN, which commands would inherit
-    answers, writing = os.fdopen(os.dup(1), "wb"), threading.Lock()
+    responses, write_lock = os.fdopen(os.dup(1), "wb"), threading.Lock()
     os.dup2(2, 1)  # the user's client may print
 
     def serve(request: Request) -> None:
@@ -257,9 +262,9 @@ def main() -> None:
             result = getattr(guardian, request.verb)(request.steps)
         except Exception as error:
             result = Result((f"the cleanup process could not {request.verb}: {error}",))
-        with writing, suppress(OSError):  # the bench is gone
-            answers.write(msgspec.json.encode((request.number, result)) + b"\n")
-            answers.flush()
+        with write_lock, suppress(OSError):  # the bench is gone
+            responses.write(msgspec.json.encode((request.number, result)) + b"\n")
+            responses.flush()
 
     ledger = UndoLog(sys.argv[1])
     with ledger.locked("guardian"):

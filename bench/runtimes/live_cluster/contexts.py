@@ -27,7 +27,7 @@ def current(environment: Mapping[str, str]) -> Contexts:
 
 
 def pinned(environment: Mapping[str, str], contexts: Contexts, directory: Path) -> dict[str, str]:
-    """The variables, with further ones if these are needed to bring the contexts back. May write into `directory`."""
+    """Return the environment, with overrides for the contexts that have changed. May write into `directory`."""
     now, variables = current(environment), dict(environment)
     if contexts.docker not in ("", now.docker):
         variables["DOCKER_CONTEXT"] = contexts.docker

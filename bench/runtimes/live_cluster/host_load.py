@@ -11,13 +11,13 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from .observers import SILENCE, SILENT, SLOW, UNANSWERED, Symptom
 
 STALL: Final = 500 * MILLISECOND
-"""The bench has stood still if a look comes this much after the one before."""
+"""A longer gap between two calls of `look` means that Splitbrain itself was stalled."""
 WAITING: Final = 0.5
 """The machine is busy if tasks wait for a processor, a disk or memory for more than this share of the time."""
 AFTERMATH: Final = 3 * SECOND
 """A busy moment may cause symptoms for this long, such as an election."""
 LASTING: Final = 4 * SECOND
-"""A busy machine does not keep one server from working for this long while the bench itself goes on."""
+"""Load cannot explain a symptom that lasts this long while Splitbrain itself keeps running."""
 
 
 class Strain:
@@ -66,7 +66,7 @@ def beyond_doubt(symptoms: Sequence[Symptom], strain: Strain) -> bool:
 
 
 def _waited() -> list[int]:
-    """For how long some task has waited for each resource since the boot (nanoseconds), where Linux says so."""
+    """Return the total CPU, I/O and memory stall times since boot (Linux PSI, nanoseconds), or [] if unavailable."""
     with suppress(OSError):
         lines = (Path("/proc/pressure", name).read_text().splitlines()[0] for name in ("cpu", "io", "memory"))
         return [1000 * int(line.rpartition("total=")[2]) for line in lines]

@@ -36,7 +36,7 @@ SEEN_WITHIN: Final = 6 * SECOND
 COMMANDS_LONG: Final = 3
 """A fault lasts at least this many times as long as its commands took."""
 LAST: Final = 3 * SECOND
-"""No drawn fault begins later than this before the end of the fault phase, because clients would hardly meet it."""
+"""No random fault begins in this last part of the fault phase, because it would hardly affect clients."""
 RESTART: Final = ": for longer kills set Restart=no in the unit"
 
 
@@ -46,9 +46,9 @@ class _ClosedError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """The parts of the world that faults use. `tell` passes reports and errors to the runner's thread.
+    """The parts of the runtime that the injector uses. `tell` passes events and errors to the runner's thread.
 
-    `steps` gives the steps of a fault, and may raise UsageError. `locate` looks the addresses of the servers up again.
+    `steps` returns a fault's commands, and may raise UsageError. `locate` refreshes the servers' addresses.
     """
 
     cluster: RunningCluster
@@ -61,9 +61,9 @@ class Surroundings:
 
 
 class CommandInjector:
-    """Carries out each fault in a thread of its own, so that clients go on while its commands run.
+    """Runs each fault in a separate thread, so that clients continue while its commands run.
 
-    `notes` are warnings. `output` is that of the probed command, and None while this command runs.
+    `notes` are warnings. `output` is the probed command's output, or None while that command runs.
     """
 
     def __init__(self, test: Test, model: FaultModel, surroundings: Surroundings) -> None:
@@ -84,9 +84,9 @@ class CommandInjector:
         self._ending: set[int] = set()
         self._failures: list[str] = []
         self._effective: dict[str, bool] = {}
-        """Whether each command has ever had an effect, by the sentence that says that it had none."""
+        """Whether each command has ever had an effect. The key is the message to report if it has not."""
         self._restarts: dict[str, list[int]] = {}
-        """How long each fault lasted whose node came back by itself, by the words for that."""
+        """The durations of faults whose node recovered before the undo, keyed by a description of the recovery."""
         self._missed = False
         """Whether the first fault has hit something that clients do not see."""
         self._overtime = 0
@@ -106,7 +106,7 @@ class CommandInjector:
 
     @property
     def objection(self) -> tuple[Grade, str] | None:
-        """The reason why the run cannot pass, whatever the answers were."""
+        """The verdict and its reason if the run cannot pass regardless of its history."""
         if self._failures:
             return "unknown", self._failures[0]
         return next((("inert", sentence) for sentence, had in self._effective.items() if not had), None)
@@ -197,7 +197,7 @@ class CommandInjector:
         if seen and not unit.nodes:
             _describe(effect, self._observers.symptoms(since))
         unseen = [step for step in steps if step.silences and step.node not in effect.targets]
-        # A plan may begin with a cut that rightly changes nothing, but a drawn one begins by isolating the leader.
+        # A handwritten schedule may begin with a harmless partition, but a random one begins by isolating the leader.
         is_blind = unseen or (steps and not seen and fault.family == "partition" and not self._test.schedule)
         if is_first and is_blind and not self._failures and not self._healing:
             self._missed = True
@@ -250,7 +250,7 @@ class CommandInjector:
         return effect
 
     def _hold(self, unit: Unit, effect: Effect, seen: int, shortest: int) -> None:
-        """Wait until the fault is to end, or its nodes are back by themselves."""
+        """Wait until the fault is due to end, or all its nodes have recovered without an undo."""
 
         def back() -> list[str]:
             return [node for node in effect.targets if unit.nodes and self._observers.answers(node, seen)]
@@ -297,9 +297,9 @@ class CommandInjector:
             self._undo([step])
 
     def _undo(self, steps: Sequence[UndoableCommand], doubtful: Sequence[UndoableCommand] = ()) -> None:
-        """Undo the steps, and wait for their nodes. The `doubtful` ones stay in the ledger until the run ends.
+        """Undo the steps, and wait for their nodes. The `doubtful` steps stay in the undo log until the run ends.
 
-        An undo may fail if its node answers anyway, as `docker unpause` does for a container that is not paused.
+        A failed undo is ignored if its node responds. For example, `docker unpause` fails if nothing is paused.
         """
         problems = self._guardian.ask("undo", steps).result().problems
         if silenced := [step for step in steps if step.silences]:
@@ -328,7 +328,7 @@ class CommandInjector:
         command = self._guardian.ask("begin", [step])
 
         def symptoms() -> list[Symptom]:
-            """On a busy machine, servers are late and hold elections without any command."""
+            """Return the symptoms, unless load explains them: a busy machine also causes delays and elections."""
             found = self._observers.symptoms(since)
             return found if fault.unit in self.effects or beyond_doubt(found, strain) else []
 
@@ -366,7 +366,7 @@ class CommandInjector:
         self._tell(FaultsOver())
 
     def _recover(self, since: int) -> str:
-        """Wait until the symptoms that began at `since` are over. If they are not in time, returns them in words."""
+        """Wait for the symptoms that began after `since` to end. Return "", or a description of them on timeout."""
         limit, earliest = self._cluster.recovery_time, self._now() + CALM
         self._wait(lambda: self._now() > earliest and not self._observers.troubles(since), limit + CALM)
         troubles = ", ".join(self._observers.troubles(since)) if self._now() >= earliest + limit else ""

@@ -1,4 +1,4 @@
-"""The kind of the world of a cluster that already runs."""
+"""The `RuntimeKind` for a cluster that is already running."""
 
 import sys
 from contextlib import AbstractContextManager
@@ -19,7 +19,7 @@ from .plan import VERBS, families_of, plan
 
 
 def _fit(system: System, test: Test) -> System:
-    """Liveness is not judged in a probe, because its command may never be undone."""
+    """Validate the options. A probe does not check liveness, because its command may never be undone."""
     _cluster(system)
     if sys.platform == "win32":
         raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")

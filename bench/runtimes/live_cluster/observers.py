@@ -17,13 +17,13 @@ from splitbrain.systems.database import Site
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 
 LOOK: Final = 0.1
-"""Seconds between two questions to a server."""
+"""Seconds between status polls of a server."""
 SILENCE: Final = 1500 * MILLISECOND
-"""A server that takes longer to answer is silent. One that takes longer to receive a write has fallen behind."""
+"""A server that takes longer to respond is silent. One that takes longer to receive a write has fallen behind."""
 CALM: Final = SECOND
 """The cluster has recovered when it has shown no symptom for this long."""
 WINDOW: Final = 20
-"""Failures and latency are judged over this many consecutive operations at a server."""
+"""Failures and latency are measured over this many consecutive operations at a server."""
 SLOWER, LATER = 5, 100 * MILLISECOND
 """A server is slow if its median latency has grown both by this factor and by this time since the first window."""
 LASTING: Final = 2 * SECOND
@@ -52,13 +52,13 @@ class _Server:
     status: Status | None
     """None while it is silent."""
     answered: int = 0
-    """When the last question was asked that it has answered."""
+    """The start time of the last successful poll."""
     moved: int = 0
-    """When a change of its position was seen last."""
+    """When its replication position was last seen to change."""
     current: int = 0
-    """The time of the look before that change, until which the server certainly received writes."""
+    """The time of the poll before that change. Until then, the server certainly received writes."""
     owed: int | None = None
-    """When the first write was acknowledged that began after `moved`."""
+    """The time of the first acknowledgment of a write that began after `moved`."""
     failures: int = 0
     latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
     usual_latency: float | None = None
@@ -66,7 +66,7 @@ class _Server:
 
 
 class Observers:
-    """Keeps the state of each server. A symptom that lasts is recorded again at every look."""
+    """Tracks the state of each server. A lasting symptom is recorded again at every poll."""
 
     def __init__(self, statuses: dict[str, Status], now: Callable[[], int], role: Callable[[str, str], None]) -> None:
         self._servers = {name: _Server(status) for name, status in statuses.items()}
@@ -81,7 +81,7 @@ class Observers:
             role(name, status.role)
 
     def start(self, client: ClusterClient, sites: Sequence[Site]) -> None:
-        """Ask each server for its status again and again, in a thread of its own."""
+        """Start one thread per server that polls its status."""
         self.move(sites)
         for site in sites:
             threading.Thread(target=self._watch, args=(client, site.name), daemon=True).start()
@@ -94,21 +94,21 @@ class Observers:
         self._closed.set()
 
     def roles(self) -> dict[str, str]:
-        """The roles of the servers that answer."""
+        """Return the roles of the servers that respond."""
         return {name: status.role for name, server in self._servers.items() if (status := server.status)}
 
     def answers(self, name: str, since: int) -> bool:
-        """Whether the server has answered its last question, and that was asked after `since`."""
+        """Return whether the server's latest poll succeeded, and began no earlier than `since`."""
         return self._servers[name].status is not None and self._servers[name].answered >= since
 
     def symptoms(self, since: int) -> list[Symptom]:
-        """The symptoms since that time, oldest first, except those that the cluster had just before."""
+        """Return the symptoms since that time, oldest first, omitting any that were already present just before."""
         recent = self._since(since - CALM)
         old = {str(each) for each in recent if each.seen < since}
         return [each for each in recent if each.seen >= since and str(each) not in old]
 
     def was_silent(self, since: int) -> bool:
-        """Whether any server has left a question unanswered since that time."""
+        """Return whether any poll has failed since that time."""
         return any(each.text == SILENT for each in self._since(since))
 
     def onset(self, symptoms: Sequence[Symptom]) -> int:
@@ -119,15 +119,15 @@ class Observers:
         return min([each.onset for each in symptoms] + [each.current for each in servers])
 
     def troubles(self, since: int) -> list[str]:
-        """The symptoms that began after `since` and are not over, in words."""
+        """Describe ongoing problems: recent symptoms that began after `since`, silent servers, multiple leaders."""
         now, leaders = self._now(), [name for name, role in self.roles().items() if role == LEADER]
-        found = [str(each) for each in self.symptoms(since) if now - each.seen < CALM]
-        found += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
-        found += [f"{' and '.join(leaders)} were leaders at the same time"] if len(leaders) > 1 else []
-        return list(dict.fromkeys(found))
+        problems = [str(each) for each in self.symptoms(since) if now - each.seen < CALM]
+        problems += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
+        problems += [f"{' and '.join(leaders)} were leaders at the same time"] if len(leaders) > 1 else []
+        return list(dict.fromkeys(problems))
 
     def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
-        """Take in an operation that was sent to this server or proxy, and has just ended."""
+        """Record the completion of an operation that was sent to this server or proxy."""
         with self._lock:
             now = self._now()
             if outcome == "ok" and op.f in WRITES:
@@ -147,7 +147,7 @@ class Observers:
                         self._note(name, SLOW, server.slow_since)
 
     def looked(self, name: str, status: Status | None, asked: int) -> None:
-        """Take in a server's answer to a question at the time `asked`; None if it gave none."""
+        """Record the result of a poll that began at the time `asked`. `status` is None if the poll failed."""
         with self._lock:
             server = self._servers[name]
             before, server.status = server.status, status
@@ -173,18 +173,18 @@ class Observers:
 
     def _watch(self, client: ClusterClient, name: str) -> None:
         while not self._closed.is_set():
-            asked, site = self._now(), self._sites[name]
+            polled_at, site = self._now(), self._sites[name]
             try:
                 with closing(client.watch(site)) as statuses:
                     for status in statuses:
                         if self._sites[name].endpoint != site.endpoint:
                             break  # another server may have got the old address
-                        self.looked(name, status, asked)
+                        self.looked(name, status, polled_at)
                         if self._closed.wait(LOOK):
                             return
-                        asked = self._now()
-            except Exception:  # a server that dies in the middle of an answer can cause any error
-                self.looked(name, None, asked)
+                        polled_at = self._now()
+            except Exception:  # A server that dies in mid-response can cause any error.
+                self.looked(name, None, polled_at)
                 self._closed.wait(2 * LOOK)
 
 

@@ -34,39 +34,39 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     """The families of the test's faults. Raises UsageError for faults that the cluster has no commands for."""
     if test.probe is not None or (test.faults == NONE and not test.schedule):
         return []
-    able = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
+    supported = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
     if is_unchosen(test):
         omitted = left_out(test, cluster)
-        able = [family for family in able if family not in ("packets.delay", *omitted)]
-        if not able and omitted:
+        supported = [family for family in supported if family not in ("packets.delay", *omitted)]
+        if not supported and omitted:
             raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
-        if not able:
+        if not supported:
             raise UsageError(
                 f"{test.system} has no fault commands: use a cluster file with a recipe, `splitbrain probe` with your "
                 "own command, or --faults none"
             )
-        return able
-    asked = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
-    if others := sorted(asked - VERBS.keys()):
-        raise UsageError(f"faults: a running cluster does not support {others[0]!r}: choose from {', '.join(VERBS)}")
+        return supported
+    requested = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
+    if unknown := sorted(requested - VERBS.keys()):
+        raise UsageError(f"faults: a running cluster does not support {unknown[0]!r}: choose from {', '.join(VERBS)}")
     for family, verb in VERBS.items():
-        if family in asked and verb in cluster.refusals:
+        if family in requested and verb in cluster.refusals:
             raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
-        if family in asked and family not in able and verb not in UNDO:
+        if family in requested and family not in supported and verb not in UNDO:
             raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
-        if family in asked and family not in able:
+        if family in requested and family not in supported:
             raise UsageError(
                 f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md"
             )
-    if "kill" in asked and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
+    if "kill" in requested and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
         raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
     for fault in test.schedule:
         _require_possible(fault, cluster)
-    return [family for family in able if family in asked]
+    return [family for family in supported if family in requested]
 
 
 def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
-    """The families that the default faults lack in this cluster, with the reasons. Kills must be known to be safe."""
+    """Return the families omitted from the default faults, with the reasons. Kills must be known to be safe."""
     if not is_unchosen(test):
         return {}
     reasons = dict(cluster.refusals)
@@ -87,9 +87,10 @@ def is_built_in(family: Family, cluster: RunningCluster) -> bool:
 
 
 def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault, ...]:
-    """More faults than fit into the run. The families take turns, and each is aimed at the leader first.
+    """Return a schedule with more faults than fit in the run. The families alternate.
 
-    This first fault of each family is an outage, which goes on for its drawn length after the failover.
+    The first fault of each family targets the leader. It is normally an outage, which continues for its random duration
+    after the failover.
     """
     if test.probe is not None:
         return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)

@@ -23,13 +23,13 @@ from .undo_log import abandoned
 T = TypeVar("T")
 R = TypeVar("R")
 PATIENCE: Final = 5.0
-"""Seconds that a server has for its first answer, since it may have been started a moment ago."""
+"""Seconds to wait for a server's first response, because it may have only just started."""
 LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
 
 
 @dataclass(frozen=True)
 class Survey:
-    """The cluster with the servers that only sentinels named, the first status of each server, and warnings."""
+    """The cluster, including servers discovered through sentinels, each server's first status, and warnings."""
 
     cluster: RunningCluster
     statuses: dict[str, Status]
@@ -37,10 +37,10 @@ class Survey:
 
 
 def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
-    """Raises UsageError with the given problems and those of the servers, if there are any."""
+    """Query all servers. Raises UsageError that lists `problems` and the servers' problems, if there are any."""
     leftovers, cluster = _leftovers(cluster), _without_unused_password(cluster, client, prefix)
     statuses = _statuses(cluster, client, prefix, problems, leftovers)
-    # Containers announce the addresses that they have in their own network, which here may belong to anybody.
+    # Containers advertise addresses in their own network, which may belong to unrelated hosts from here.
     sites = (
         () if _is_found(cluster) and not client.needs_announced(statuses) else sites_of(cluster, prefix, PATIENCE, {})
     )
@@ -69,7 +69,7 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
 
 
 def kill_risk(cluster: RunningCluster, client: ClusterClient) -> Risk | None:
-    """The worst risk of a kill, by the cluster's description and by the answers of its servers."""
+    """Return the worst risk of a kill, according to the cluster's description and the servers themselves."""
 
     def ask(site: Site) -> Risk | None:
         with suppress(OSError, Refused, Unknown):  # the user may lack the permission to ask
@@ -120,7 +120,7 @@ def _statuses(
 
 
 def _is_found(cluster: RunningCluster) -> bool:
-    """Whether the engine has named the servers, and not a file."""
+    """Return whether the servers were discovered through the container engine, instead of listed in a file."""
     return cluster.containers is not None and any(each.ports for each in cluster.containers.servers.values())
 
 

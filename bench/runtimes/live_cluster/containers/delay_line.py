@@ -1,10 +1,10 @@
-"""Delays the IPv4 packets that a network namespace receives from some addresses, also where the kernel lacks netem.
+"""Delays the IPv4 packets that a network namespace receives from some addresses, without needing netem.
 
-    python delay_line.py NAME DELAY JITTER ADDRESS...    begin, and go on in the background (times in seconds)
-    python delay_line.py NAME                            end, after the packets that wait
+    python delay_line.py NAME DELAY JITTER ADDRESS...    start in the background (times in seconds)
+    python delay_line.py NAME                            flush the queued packets and stop
 
-A packet socket sees each packet before a rule of nftables drops it (rules.py). Later the packet is sent again, through
-the loopback interface. This file runs in helper containers too, so it imports nothing of Splitbrain.
+A packet socket captures each packet before an nftables rule drops it (rules.py). After the delay, the packet is resent
+through the loopback interface. This file also runs in helper containers, so it must not import Splitbrain.
 """
 
 import collections
@@ -26,39 +26,39 @@ SO_RCVBUFFORCE = 33
 
 
 def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None:
-    """Return when packets are being taken. They keep their order."""
+    """Start capturing, fork the background process, and return. Delayed packets keep their order."""
     tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL))
     with contextlib.suppress(OSError):
         tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
-    again = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
-    order = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    order.bind(f"\0{name}")
+    sender = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
+    control = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    control.bind(f"\0{name}")
     if os.fork():
         return
     for descriptor in range(3):
         os.dup2(os.open(os.devnull, os.O_RDWR), descriptor)
     waiting: collections.deque[tuple[float, bytes]] = collections.deque()
     while True:
-        ready = select.select([tap, order], [], [], max(0, waiting[0][0] - time.monotonic()) if waiting else 1)[0]
+        ready = select.select([tap, control], [], [], max(0, waiting[0][0] - time.monotonic()) if waiting else 1)[0]
         if tap in ready:
             packet, (interface, protocol, *_) = tap.recvfrom(1 << 16)
             if protocol == IPV4 and interface != "lo" and packet[12:16] in sources:
                 waiting.append((time.monotonic() + delay + random.uniform(-jitter, jitter), packet))
-        while waiting and (order in ready or waiting[0][0] <= time.monotonic()):
+        while waiting and (control in ready or waiting[0][0] <= time.monotonic()):
             packet = with_checksum(waiting.popleft()[1])
             with contextlib.suppress(OSError):
-                again.sendto(packet, (socket.inet_ntoa(packet[16:20]), 0))
-        if order in ready or (not ready and not _is_connected(sources)):
+                sender.sendto(packet, (socket.inet_ntoa(packet[16:20]), 0))
+        if control in ready or (not ready and not _is_connected(sources)):
             os._exit(0)
 
 
 def end(name: str) -> None:
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as order, contextlib.suppress(ConnectionRefusedError):
-        order.sendto(b".", f"\0{name}")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as control, contextlib.suppress(ConnectionRefusedError):
+        control.sendto(b".", f"\0{name}")
 
 
 def with_checksum(packet: bytes) -> bytes:
-    """The packet with its checksum of TCP or UDP (RFC 1071), which virtual interfaces leave unfinished."""
+    """Return the packet with its TCP or UDP checksum (RFC 1071), which virtual interfaces leave incomplete."""
     start, is_fragment = 4 * (packet[0] & 15), int.from_bytes(packet[6:8], "big") & 0x3FFF
     if packet[9] not in CHECKSUM_AT or is_fragment:
         return packet
@@ -70,8 +70,8 @@ def with_checksum(packet: bytes) -> bytes:
 
 def _is_connected(sources: "set[bytes]") -> bool:
     """Whether there is still a route to the sources. A container that has ended has none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as trial:
-        return any(trial.connect_ex((socket.inet_ntoa(source), 9)) == 0 for source in sources)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        return any(probe.connect_ex((socket.inet_ntoa(source), 9)) == 0 for source in sources)
 
 
 if __name__ == "__main__":

@@ -20,14 +20,14 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Difference(msgspec.Struct, frozen=True):
-    """A difference in words. If it `is_fault`, a server is still disturbed. Otherwise there is nothing to undo."""
+    """A described difference. `is_fault` means that a server is still affected; otherwise there is nothing to undo."""
 
     text: str
     is_fault: bool = False
 
 
 def differences_of(name: str, before: State, after: State, *, is_server: bool) -> Iterator[Difference]:
-    """The differences of one container. Those of a container beside the servers, such as a job, are no faults."""
+    """Yield one container's differences. Status and health changes are faults only for a server, not for a job."""
     if after.status != before.status:
         yield Difference(f"{name} is {after.status}, but was {before.status}", is_server and after.status != "running")
         return

@@ -15,7 +15,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.running.engine import Engine, output_of
 
 NAME: Final = "splitbrain-helper"
-"""An image of this name is used if there is one. The one that Splitbrain makes has a tag besides."""
+"""A user's image with this name is preferred. The image that Splitbrain builds has a hash as its tag."""
 ADVICE: Final = f"printf 'FROM alpine\\nRUN apk add nftables python3' | docker build -t {NAME} -"
 PYTHON: Final = ("-I", "-S", "-X", "utf8")
 """The options with which Python needs few files."""
@@ -28,7 +28,7 @@ _MACHINES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def helper_image(engine: Engine, *, with_nft: bool) -> str:
-    """The name of the image, which is made if the engine lacks it. Raises UsageError if it cannot be."""
+    """Return the helper image's name, building the image if needed. Raises UsageError if that is impossible."""
     if engine.ask("images", "--quiet", f"{NAME}:latest"):
         return NAME
     nft, machine = system_program("nft"), os.uname().machine
@@ -46,7 +46,7 @@ def helper_image(engine: Engine, *, with_nft: bool) -> str:
 
 
 def import_programs(engine: Engine, name: str, programs: Mapping[str, str], files: Iterable[str] = ()) -> None:
-    """Make an image of programs of this machine, by the names under which they are run, and further files."""
+    """Build an image from local programs (command name to path), their shared libraries, and extra `files`."""
     paths = {*programs.values(), *files}
     linked = subprocess.run(
         ["ldd", *programs.values(), *(path for path in paths if path.endswith(".so"))], capture_output=True, text=True

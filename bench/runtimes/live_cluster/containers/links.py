@@ -1,6 +1,6 @@
-"""The steps that cut and delay the links between containers. They act in the network namespace of each server.
+"""Builds the commands that cut and delay links between containers, inside each server's network namespace.
 
-Root enters a namespace by `nsenter`. Everybody else starts a helper container there, which stays until the run ends.
+Root enters a namespace with `nsenter`. Other users start a helper container in it, which stays until the run ends.
 """
 
 import shlex
@@ -38,7 +38,7 @@ class Links:
         self._lock = threading.Lock()
 
     def require(self, families: Sequence[Family]) -> None:
-        """Try out in every server's namespace what these faults need, without touching a packet."""
+        """Check that these faults can be injected in every server's namespace, without affecting real traffic."""
         servers = {node: each for node, each in self._running().items() if node in self._containers.servers}
         try:
             self._start_helpers(servers)
@@ -53,24 +53,24 @@ class Links:
             ) from None
 
     def steps(self, unit: Unit) -> list[UndoableCommand]:
-        """The steps of a partition or a delay. One command cuts all links of a node.
+        """Return the steps of a partition or a delay. One command cuts all the affected links of a node.
 
-        A server that is outnumbered also loses the containers beside the cluster, such as the etcd of Patroni. Proxies
-        still reach it, as clients do.
+        A server on the minority side is also cut off from auxiliary containers, such as Patroni's etcd. Proxies and
+        clients still reach it.
         """
         running, fault = self._running(), unit.fault
         table, is_cut = f"{self._run}_{fault.unit}", fault.family == "partition"
-        alone = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
+        minority = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
         others = [name for name, member in self._containers.others.items() if not member.ports]
-        hit = {node: running[node] for _, node in unit.grudge if node in running}
-        self._start_helpers(hit)
+        targets = {node: running[node] for _, node in unit.grudge if node in running}
+        self._start_helpers(targets)
 
         def addresses(names: Iterable[str]) -> list[str]:
             return [address for name in names if name in running for address in running[name].addresses]
 
         def of_node(node: str, container: Container) -> Iterator[UndoableCommand]:
-            lost = addresses(others) if node in alone else []
-            sources = addresses(source for source, goal in unit.grudge if goal == node) + lost
+            lost = addresses(others) if node in minority else []
+            sources = addresses(source for source, destination in unit.grudge if destination == node) + lost
             if sources and not is_cut:
                 yield self._delay(
                     node, container, table, (f"{fault.delay / SECOND}", f"{fault.jitter / SECOND}", *sources)
@@ -78,7 +78,7 @@ class Links:
             if sources:
                 yield self._rules(node, container, table, dropping(table, sources, lost, delayed=not is_cut))
 
-        return [step for node, container in hit.items() for step in of_node(node, container)]
+        return [step for node, container in targets.items() for step in of_node(node, container)]
 
     def _running(self) -> dict[str, Container]:
         members = self._containers.servers | self._containers.others
@@ -91,7 +91,7 @@ class Links:
         if enter := nsenter(container):
             nft = (*enter, system_program("nft"))
             undo = self._unless_gone(container, (*nft, removal(table)))
-        else:  # rules outlive a helper that somebody has removed
+        else:  # The rules persist even if the helper has been removed.
             nft = self._docker("exec", self._helper(container), "nft")
             anew = self._docker("run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table))
             runs = self._docker("ps", "--quiet", f"--filter=id={container.id}")
@@ -133,9 +133,9 @@ class Links:
         return f"{self._run}_{container.id}_{container.described['State']['Pid']}"
 
     def _unless_gone(self, container: Container, command: Sequence[str]) -> str:
-        """Run the command, unless the container's namespace has ended.
+        """Return a shell script that runs the command unless the container's namespace is gone.
 
-        A namespace that cannot be seen may still exist, so the engine must confirm that the process has ended.
+        A namespace that we cannot see may still exist, so the engine must confirm that the process has exited.
         """
         runs = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
         pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
@@ -158,5 +158,5 @@ def _step(name: str, node: str, command: str, undo: str) -> UndoableCommand:
 
 
 def _if_listed(listing: Sequence[str], command: Sequence[str]) -> str:
-    """Run the command if the listing has a container. It fails if the listing does."""
+    """Return a shell script that runs `command` if `listing` prints a container, and fails if `listing` fails."""
     return f'id=$({shlex.join(listing)}) && {{ [ -z "$id" ] || {shlex.join(command)}; }}'

@@ -14,9 +14,9 @@ from .tunnel import Tunnel
 
 
 class Locator:
-    """Takes a published port, or else the container's own address, or else a tunnel. Methods raise UsageError.
+    """Prefers a published port, then the container's own address, then a tunnel. Methods raise UsageError.
 
-    Containers are asked for by their names, which they keep if Compose makes them anew.
+    Containers are looked up by name, because names survive when Compose recreates them.
     """
 
     def __init__(self, cluster: RunningCluster, environment: Mapping[str, str] | None = None) -> None:
@@ -53,13 +53,13 @@ class Locator:
         return self._engine.is_local()
 
     def _followed(self) -> dict[str, Address]:
-        """The addresses that a file gives, after the changes that a start of their containers has made."""
+        """Return the addresses from the cluster file, updated for containers that have restarted."""
         placements = self._cluster.placements if self._cluster.containers else {}
-        given = {each.name: node for node, each in placements.items() if node not in self._servers}
+        node_by_container = {each.name: node for node, each in placements.items() if node not in self._servers}
         return {
             node: _moved(self._cluster.nodes[node], placements[node], each)
-            for each in self._engine.inspect(given)
-            if (node := given.get(each.name)) and each.runs
+            for each in self._engine.inspect(node_by_container)
+            if (node := node_by_container.get(each.name)) and each.runs
         }
 
     def _address(self, container: Container | None, port: int) -> Address:
@@ -83,7 +83,7 @@ class Locator:
         return self._tunnels[network].entrance((container.name, port), goal)
 
     def _refusing(self) -> Address:
-        """The address for a container that does not run. Its old one may be given to any other container."""
+        """Return an address that refuses connections. A stopped container's old address may have been reassigned."""
         if self._nowhere is None:
             self._nowhere = socket.socket()
             self._nowhere.bind(("127.0.0.1", 0))
@@ -91,7 +91,7 @@ class Locator:
 
 
 def _moved(address: Address, before: Placement, now: Container) -> Address:
-    """The address that has replaced one which led to the container at the start, directly or by a published port."""
+    """Return the current equivalent of an initial container address or published port."""
     for name, host in before.networks.items():
         if host == address.host:
             return Address(now.networks.get(name, {}).get("IPAddress") or host, address.port)

@@ -11,12 +11,12 @@ RIGHTS: Final = ("--user=0", "--cap-drop=ALL", "--cap-add=NET_ADMIN", "--cap-add
 
 
 def namespace(container: Container) -> str:
-    """The file of its network namespace. Unlike the number of its process, this name is never given out again."""
+    """Return the path of the container's network namespace. Unlike a pid, it is never reused."""
     return str(container.described["NetworkSettings"].get("SandboxKey", ""))
 
 
 def nsenter(container: Container) -> tuple[str, ...]:
-    """The words that run a program of this machine in the container's network; none if that is not possible."""
+    """Return the command prefix that runs a local program in the container's network, or () if impossible."""
     is_possible = os.geteuid() == 0 and os.path.exists(namespace(container)) and system_program("nft")
     return (program, f"--net={namespace(container)}") if is_possible and (program := system_program("nsenter")) else ()
 

@@ -13,14 +13,14 @@ from splitbrain.systems.running.clients import sites_of
 from .locator import Locator
 
 PATIENCE: Final = 3.0
-"""Seconds for an answer. A port for anything else may give none."""
+"""The timeout of a status query, in seconds. A port with a different protocol may never respond."""
 READ_ONLY: Final = ("replica", "sentinel", "arbiter")
 
 
 def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator) -> dict[str, Member]:
-    """Each proxy with its port for clients: one that always leads to the leader, or else to servers that take writes.
+    """Return each proxy with its client port. Prefer one that always reaches the leader, then any writable servers.
 
-    A port that spreads connections over replicas is left out, because their stale reads are no fault of the cluster.
+    A port that balances over replicas is skipped, because their stale reads are not a bug in the cluster.
     """
     others = cluster.containers.others if cluster.containers else {}
     ports = {
@@ -35,7 +35,7 @@ def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator)
 
 
 def _roles(cluster: RunningCluster, client: ClusterClient, address: Address) -> set[str]:
-    """The roles of the servers that new connections to this address reach; none if one of them is not answered."""
+    """Return the roles that new connections to this address reach, or an empty set if any of them fails."""
     (site,) = sites_of(msgspec.structs.replace(cluster, nodes={"proxy": address}), "splitbrain", PATIENCE, {})
     roles = set()
     try:

@@ -1,7 +1,7 @@
-"""Carries many TCP connections over one pair of pipes. It is both ends of a tunnel (tunnel.py).
+"""Multiplexes TCP connections over one pair of pipes. Both ends of a tunnel (tunnel.py) use this module.
 
-The far end is this file as a program in a container, so it imports nothing of Splitbrain. A frame is a connection's
-number, a length and that many bytes. The first frame of a connection has its goal, `host port`. An empty one ends it.
+The far end runs it as a script in a container, so it must not import Splitbrain. A frame is a connection number, a
+length and the payload. A connection's first frame holds its destination, `host port`. An empty frame closes it.
 """
 
 import contextlib
@@ -53,7 +53,7 @@ class Relay:
             self._write(number, data)
 
     def close(self) -> None:
-        """Send no more frames, on which the other end stops."""
+        """Close the outgoing pipe, which stops the other end."""
         with self._writing, contextlib.suppress(OSError):
             self._sink.close()
 
@@ -65,27 +65,27 @@ class Relay:
             if waiting := self._waiting.get(number):
                 waiting.put(b"")
 
-    def _serve(self, number: int, end: socket.socket, goal: bytes = b"") -> None:
-        """Each connection has threads of its own, so that a paused server holds up no other."""
-        with end:
+    def _serve(self, number: int, sock: socket.socket, destination: bytes = b"") -> None:
+        """Forward one connection. Each has separate threads, so that a paused server does not block the others."""
+        with sock:
             with contextlib.suppress(OSError):
-                if goal:
-                    host, port = goal.decode().split()
-                    end.settimeout(CONNECT)
-                    end.connect((host, int(port)))
-                end.settimeout(None)
-                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                threading.Thread(target=self._read, args=(number, end), daemon=True).start()
+                if destination:
+                    host, port = destination.decode().split()
+                    sock.settimeout(CONNECT)
+                    sock.connect((host, int(port)))
+                sock.settimeout(None)
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                threading.Thread(target=self._read, args=(number, sock), daemon=True).start()
                 while data := self._waiting[number].get():
-                    end.sendall(data)
+                    sock.sendall(data)
             with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
+                sock.shutdown(socket.SHUT_RDWR)
         del self._waiting[number]
         self.send(number, b"")
 
-    def _read(self, number: int, end: socket.socket) -> None:
+    def _read(self, number: int, sock: socket.socket) -> None:
         with contextlib.suppress(OSError):
-            while data := end.recv(1 << 16):
+            while data := sock.recv(1 << 16):
                 self.send(number, data)
         self.send(number, b"")
 

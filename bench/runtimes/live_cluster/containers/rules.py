@@ -1,4 +1,4 @@
-"""The rules of nftables that a fault puts into the network namespace of a container: one table for each fault."""
+"""Builds and parses nftables rules for a container's network namespace. Each fault has one table."""
 
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
@@ -12,7 +12,7 @@ NAME_SERVER: Final = "127.0.0.11"
 
 
 def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), *, delayed: bool = False) -> str:
-    """Drop the packets from and to these addresses. Packets that were `delayed` come again through loopback."""
+    """Return a table that drops packets from `sources` and to `goals`. `delayed` admits copies resent on loopback."""
     before = 'iifname != "lo" ' if delayed else ""
     # Before the tracking of connections, which would otherwise see a delayed packet twice.
     arriving = (
@@ -23,7 +23,7 @@ def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), 
 
 
 def removal(table: str) -> str:
-    """Remove the table, if there is one."""
+    """Return nft commands that delete the table, and succeed even if it does not exist."""
     return f"add table inet {table}; delete table inet {table}"
 
 
@@ -42,9 +42,9 @@ def listed(listing: str) -> tuple[str, ...]:
 
 
 def outnumbered(unit: Unit, nodes: Sequence[str]) -> list[str]:
-    """The nodes that hear no majority during a partition. In a tie these are the nodes that the fault was aimed at."""
-    heard = {node: sum((other, node) not in unit.grudge for other in nodes) for node in nodes}
-    return [node for node in nodes if 2 * heard[node] < len(nodes) + (node in unit.chosen)]
+    """Return the nodes that cannot receive from a majority in a partition. In a tie, return the fault's targets."""
+    sender_counts = {node: sum((other, node) not in unit.grudge for other in nodes) for node in nodes}
+    return [node for node in nodes if 2 * sender_counts[node] < len(nodes) + (node in unit.chosen)]
 
 
 def _drops(before: str, field: str, addresses: Collection[str]) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Looks at the containers of a cluster before a run, and again after it. Nothing here changes them."""
+"""Inspects a cluster's containers before and after a run, without changing them."""
 
 import time
 from collections import defaultdict
@@ -34,7 +34,7 @@ class Snapshot(msgspec.Struct, frozen=True):
 
 
 class Inspector:
-    """Asks the engines of a cluster, which need not have any. Methods raise UsageError if an engine is silent."""
+    """Queries the cluster's container engines, if any. Methods raise UsageError if an engine does not respond."""
 
     def __init__(self, cluster: RunningCluster, environment: Mapping[str, str] | None = None) -> None:
         self._cluster = cluster
@@ -86,9 +86,9 @@ class Inspector:
         return True
 
     def other_engine(self) -> str:
-        """A sentence if a command now leads to another engine than at the start, whose answers prove nothing; else "".
+        """Return a warning if an engine command now reaches a different engine than at the start, and otherwise "".
 
-        An engine without an identity, as in the records of earlier releases, must know one of the containers.
+        If no identity is available, as in the records of earlier releases, the engine must know one of the containers.
         """
         for engine, names in self._names.items():
             identity = ""
@@ -96,7 +96,7 @@ class Inspector:
                 identity = self._identities.get(engine, "") and engine.identity()
             if identity and identity != self._identities[engine]:
                 return f"`{engine.line}` points to a different engine than at the start of the run: {GO_BACK}"
-            with suppress(UsageError):  # a silent engine shows itself by the commands that fail
+            with suppress(UsageError):  # An unresponsive engine is reported when later commands fail.
                 if names and not identity and not engine.inspect(names.values()):
                     return f"`{engine.line}` finds none of the run's containers: {GO_BACK}"
         return ""
@@ -109,7 +109,7 @@ class Inspector:
         return found
 
     def _servers(self, found: Mapping[str, Container]) -> dict[str, Container]:
-        """The servers that have rules of their own."""
+        """Return the running servers that are not on the host network, and so have separate firewall rules."""
         return {
             name: each for name, each in found.items() if name in self._cluster.nodes and each.runs and not each.on_host
         }

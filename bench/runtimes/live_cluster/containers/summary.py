@@ -1,4 +1,4 @@
-"""Says before the first fault which containers a run will touch, and what it takes each of them for."""
+"""Summarizes, before the first fault, which containers a run will affect and the role of each."""
 
 from collections.abc import Mapping, Sequence
 

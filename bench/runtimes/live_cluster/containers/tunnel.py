@@ -46,7 +46,7 @@ class Tunnel:
             raise UsageError(f"a helper container in the network {network} cannot be started: {message[-300:]}")
 
     def entrance(self, key: object, goal: Address) -> Address:
-        """The address on this machine that leads to `goal` from now on. It is the same for the same key."""
+        """Return a local address that forwards to `goal` from now on. The same key always gets the same address."""
         self._goals[key] = goal
         if key not in self._entrances:
             self._entrances[key] = socket.create_server(("127.0.0.1", 0))
