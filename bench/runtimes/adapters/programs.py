@@ -79,7 +79,8 @@ def _found(name: str, program: Program, chosen: str | None) -> str:
         if path is None:
             raise UsageError(f"--binary: {chosen} is not an executable")
         return os.path.abspath(path)
-    for location in (name, *program.places, f"scripts:{name}") if program.on_path else program.places:
+    locations = (name, *program.places, f"scripts:{name}") if program.on_path else program.places
+    for location in locations:
         candidate = (
             _inside(location)
             if ":" in location
@@ -105,7 +106,9 @@ def _inside(location: str) -> str | None:
     if module == "scripts":
         return shutil.which(path, path=sysconfig.get_path("scripts")) or _installed(path)
     spec = importlib.util.find_spec(module)
-    for folder in (spec.submodule_search_locations or ()) if spec is not None else ():
+    if spec is None:
+        return None
+    for folder in spec.submodule_search_locations or ():
         if Path(folder, path).is_file():
             return str(Path(folder, path))
     return None

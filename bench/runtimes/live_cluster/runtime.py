@@ -231,8 +231,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
     def findings(self) -> tuple[Finding, ...]:
         """Differences in the run's data between the servers, which are compared only if all have recovered."""
         leaders = [name for name, role in self._observers.roles().items() if role == LEADER]
-        for name in leaders if len(leaders) > 1 else ():
-            if (role := self._survey.statuses[name].role) != LEADER:
+        for name in leaders:
+            if len(leaders) > 1 and (role := self._survey.statuses[name].role) != LEADER:
                 self._notes.append(f"the cluster has changed: {name} was a {role}, and is now a second leader")
         if self._observers.troubles(0):
             return ()
