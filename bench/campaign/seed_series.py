@@ -1,4 +1,4 @@
-"""Runs the seeds of a series: at first in this process, and in workers as soon as these save time."""
+"""Runs one test with many seeds: first in this process, and in workers once they would save time."""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
@@ -50,7 +50,7 @@ class Audience(Protocol):
 
 
 class ProgressLine(Protocol):
-    """Shows how far a run is. See `Reporter` in bench/cli/terminal.py."""
+    """Displays a run's progress. See `Reporter` in bench/cli/terminal.py."""
 
     label: str
 
@@ -59,9 +59,9 @@ class ProgressLine(Protocol):
 
 
 class Search:
-    """Runs `first` with each seed of the series. Runs that do not pass are kept in the folder `campaign` of its runs.
+    """Runs `first` with each seed of the series, and saves runs that do not pass in `series.runs / campaign`.
 
-    The series gets the same rows, and the same runs are kept, for any number of jobs.
+    The reported results and the saved runs do not depend on the number of processes.
     """
 
     def __init__(self, first: Job, series: Audience, campaign: str, progress: ProgressLine, processes: int) -> None:
@@ -77,7 +77,7 @@ class Search:
         self._search = SearchJobs([first] if series.until_failure else [], series.runs)
 
     def run(self) -> None:
-        """Raises KeyboardInterrupt after Ctrl-C, when the series has got the rows of all runs that had begun."""
+        """Run the seeds. After Ctrl-C, report the runs that had started before KeyboardInterrupt propagates."""
         try:
             self._run()
         finally:
@@ -91,17 +91,17 @@ class Search:
         return self._here.last_failure
 
     def _run(self) -> None:
-        left = self._jobs()
+        remaining = self._jobs()
         if self._processes > 1 and self._series.seeds != 1 and runtime_kind_for(self._first.test).costly:
-            provenance_of(self._first.test)  # It tells of bad options and missing programs, as a first run would.
-            self._in_workers(left)
+            provenance_of(self._first.test)  # Raises for bad options and missing programs, as a first run would.
+            self._in_workers(remaining)
             return
-        for job in left:
+        for job in remaining:
             work_off([job], self._here, self._tell, self._goes_on, self._search.planned)
             if not self._goes_on():
                 return
             if self._workers_pay_off():
-                self._in_workers(left)
+                self._in_workers(remaining)
                 return
 
     def _jobs(self) -> Iterator[Job]:
@@ -109,7 +109,7 @@ class Search:
             yield replace(job, directory=str(run_path(self._series.runs, self._campaign, job.test)))
 
     def _workers_pay_off(self) -> bool:
-        """Whether workers would save more time than their start takes, judging by the seeds so far."""
+        """Estimate from the seeds so far whether workers would save more than their startup time."""
         if self._series.seeds is None:
             return self._processes > 1
         done, left = self._series.count, self._series.seeds - self._series.count
@@ -151,9 +151,9 @@ class Search:
             self._remove_surplus(unpassed, earlier_runs)
 
     def _remove_surplus(self, rows: list[ResultRow], earlier_runs: set[Path]) -> None:
-        """Remove the runs of seeds after the first failure, which a single job would not have begun.
+        """Delete the runs of seeds after the first failure, which a sequential search would not have started.
 
-        A run may have taken the place of an equal run of an earlier command. Such a directory stays.
+        A directory that existed before stays, because the run may have replaced an identical one of an earlier command.
         """
         failure = self._series.failure
         surplus = (row for row in rows if failure is not None and row.number > failure.number)
@@ -162,7 +162,7 @@ class Search:
                 rmtree(directory, ignore_errors=True)
 
     def _directories_of(self, row: ResultRow) -> list[Path]:
-        """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
+        """Return a run's possible directories. A run interrupted before its result cannot report the name it chose."""
         if row.directory:
             return [Path(row.directory)]
         test = row.as_run(replace(ending_early(self._first.test), seed=row.seed))
@@ -170,7 +170,7 @@ class Search:
         return list(wanted.parent.glob(f"{wanted.name}*"))
 
     def _show_early(self, row: ResultRow) -> None:
-        """The repeats of a failed run of real servers can take minutes."""
+        """Report a failure of external servers immediately, because its reruns can take minutes."""
         if runtime_kind_for(self._first.test).costly:
             with INTERRUPTS.held(), self._progress.silent():
                 self._series.foretell(row)
@@ -184,7 +184,7 @@ class Search:
             self._series.tell(row)
 
     def _goes_on(self) -> bool:
-        """Whether another seed may begin. Raises KeyboardInterrupt for a Ctrl-C that was held back."""
+        """Update the progress label, and return whether another seed may start. Raises a deferred KeyboardInterrupt."""
         INTERRUPTS.hear()
         test, series = self._first.test, self._series
         name = series.tally.name_of(test.system)

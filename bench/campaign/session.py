@@ -1,4 +1,7 @@
-"""One sitting of a campaign: repeats the examples of open causes, runs the tests, and keeps new examples."""
+"""One session of a campaign run: rerun earlier failures, run the planned tests, and save new examples.
+
+Each `--resume` starts another session of the same campaign run.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -34,13 +37,13 @@ from .tracking.campaign_run import CampaignRun
 from .tracking.reruns import RepeatJobs
 
 LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
-"""Seconds between two reports of progress: on a terminal, and elsewhere at first and later."""
+"""Seconds between progress reports: on a terminal, and the initial and maximum intervals for other output."""
 FOR_OTHER_SEEDS: Final = 0.25
-"""The share of the time that is left, in which examples may be run with other seeds: before the tests, and after."""
+"""The fraction of the remaining time for rerunning examples with other seeds, both before and after the tests."""
 
 
 class Screen(Protocol):
-    """The terminal. `say` sets its line of progress, which the other methods clear."""
+    """The terminal. `say` sets the progress line, which the other methods clear."""
 
     @property
     def in_place(self) -> bool: ...
@@ -52,7 +55,7 @@ class Screen(Protocol):
 
 
 class CampaignSession:
-    """Counts, writes and shows the runs of a campaign. `night` has counted those that are stored already."""
+    """Runs, stores and reports a campaign's jobs. `night` must already have counted the stored results."""
 
     def __init__(
         self,
@@ -92,25 +95,25 @@ class CampaignSession:
         self._next = self._begun + self._often
 
     def beginning(self, where: str) -> str:
-        """The plan of the campaign, in a line."""
+        """Return the line that announces the campaign plan."""
         done = len(self._done)
         size, tests = self._plan.size, len(self._plan.tests)
-        many = (
+        extent = (
             f"{size:,} run{'s' * (size != 1)}"
             if size is not None
             else f"seeds from {self._plan.tests[0].test.seed} for {terminal.length(self._plan.seconds or 0)}"
         )
-        goes_on = f", {done:,} already done" if done else ""
-        each = f", {tests} configurations" if tests > 1 else ""
-        return f"campaign {self._night.about.name}: {many}{goes_on}{each}, {where}"
+        resumed = f", {done:,} already done" if done else ""
+        configurations = f", {tests} configurations" if tests > 1 else ""
+        return f"campaign {self._night.about.name}: {extent}{resumed}{configurations}, {where}"
 
     def run(self, executor: Executor) -> bool:
-        """Run what is left, and keep examples of what went wrong. Whether it was interrupted.
+        """Run the remaining jobs, and save examples. Return True after Ctrl-C or a lost cluster.
 
-        If results cannot be written any more it ends, and `problem` says why.
+        If results can no longer be written, stop and set `problem`.
         """
         try:
-            with INTERRUPTS.held():  # until `_more` or `go_on`, so that each stored row is also counted
+            with INTERRUPTS.held():  # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
                 self._repeat(executor, self._repeats.examples, None)
                 self._repeat(executor, self._repeats.other_seeds, self._left())
                 jobs, search = map(self._placed, self._plan.left(self._done)), self._search
@@ -132,19 +135,19 @@ class CampaignSession:
         return False
 
     def shrinking(self, example: ResultRow) -> str:
-        """Why the shrinking of an example ended early or did not begin; "" if it came to its end."""
+        """Return the reason why an example was not fully shrunk, or ""."""
         return self._shrinking.get(example.number, "") if self._keeping.shrink_seconds else "shrinking was turned off"
 
     @contextmanager
     def shown(self) -> Iterator[None]:
-        """Show in this block how far it is."""
+        """Clear the progress line when the block exits."""
         try:
             yield
         finally:
             self._screen.clear()
 
     def _placed(self, job: Job) -> Job:
-        """In real time nothing happens twice: such a test is kept while it runs."""
+        """Choose the job's storage. A real-time run cannot be reproduced, so it is saved as it runs."""
         if not job.alone:
             is_held = runtime_kind_for(job.test).costly and job.number >= 0
             return replace(job, held_in=str(held_place(self._night.directory, job.number))) if is_held else job
@@ -152,7 +155,7 @@ class CampaignSession:
         return replace(job, directory=str(directory))
 
     def _repeat(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
-        """Run one round of repeats after the other. If there are seconds `left`, they get only a share of these."""
+        """Run rounds of reruns until one is empty, or `FOR_OTHER_SEEDS` of the `left` seconds are used."""
         end, before = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left, len(self._night.repeats)
         planned = 0
 
@@ -169,19 +172,19 @@ class CampaignSession:
             work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
 
     def _show_early(self, row: ResultRow) -> None:
-        """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
+        """Report a search run's failure immediately, because its reruns can take minutes."""
         failure = row.system, row.origin, is_certain(row)
         if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
             self._foretold.add(failure)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 
     def _is_counted(self, row: ResultRow) -> bool:
-        """Whether the campaign has a cause with this failure."""
+        """Return whether the tally already has a failure with this system and origin."""
         failure = row.system, FailureSignature.of(row).origin
         return any((each.system, each.origin) == failure for each, _ in self._tally.groups)
 
     def _count_unfinished(self) -> None:
-        """Count the failures of the tests that Ctrl-C has given up."""
+        """Count the early failures of the jobs that Ctrl-C aborted."""
         with INTERRUPTS.held():
             for row in self._early.unfinished():
                 if row.number >= 0 and row.number not in self._done:
@@ -206,9 +209,10 @@ class CampaignSession:
         self._count_others(row.others or ())
 
     def _beside_example(self, example: int, repeats: Iterable[RerunRow]) -> None:
-        """Take repeats of an example. Another failure among them is mostly the same bug, and is only shown.
+        """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
 
-        Beside a known cause it is a cause of its own, because the campaign would otherwise pass.
+        If the example is a known failure, count them, because the campaign would otherwise pass. Failures of a partial
+        workload are never counted.
         """
         groups = self._tally.groups.values()
         is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
@@ -222,8 +226,8 @@ class CampaignSession:
             elif failure not in self._foretold:
                 self._foretold.add(failure)
                 name = self._tally.name_of(row.system)
-                found = f"{anomaly_name(row.name)}{doubt}"
-                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {found}")])
+                description = f"{anomaly_name(row.name)}{doubt}"
+                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {description}")])
 
     def _count_others(self, rows: Iterable[RerunRow]) -> None:
         for row in rows:
@@ -236,29 +240,29 @@ class CampaignSession:
     def _count(self, store: Store, row: ResultRow) -> None:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
-        kept = Path(row.directory).name if row.directory and not row.passed else ""
-        row = replace(row, at=round(self.seconds, 3), directory=kept, others=UNSET)
+        saved_name = Path(row.directory).name if row.directory and not row.passed else ""
+        row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET)
         self._early.end(row)
-        first = self._night.add(row)
-        store.write(row)  # If the disk is full, the row has counted all the same.
-        if first is not None:
-            self._screen.show(terminal.cause_lines(first))
+        new_bucket = self._night.add(row)
+        store.write(row)  # The row is counted first, in case the disk is full.
+        if new_bucket is not None:
+            self._screen.show(terminal.cause_lines(new_bucket))
 
     def _keep_examples(self, executor: Executor) -> None:
-        """Keep one run of each cause in any case. Shrink it, and keep further runs, as far as the time allows."""
-        directory, keeping = self._night.directory, self._keeping
-        first, further = keeping.missing()
+        """Always save one run per anomaly. Shrink it and save more examples as time allows."""
+        directory, saver = self._night.directory, self._keeping
+        first, further = saver.missing()
         had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
         durations: list[float] = []
-        places = {job.number: Path(str(job.directory)) for job in (*first, *further)}
+        targets = {job.number: Path(str(job.directory)) for job in (*first, *further)}
         tests = {job.number: job.test for job in (*first, *further)}
         waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
         self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
 
         def tell(row: ResultRow) -> None:
-            put_in_place(row, places[row.number])
-            again = RerunRow(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
-            self._beside_example(row.number, [again, *(row.others or ())])
+            put_in_place(row, targets[row.number])
+            rerun = RerunRow(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
+            self._beside_example(row.number, [rerun, *(row.others or ())])
             if row.number in waiting:
                 waiting.remove(row.number)
                 self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
@@ -270,7 +274,7 @@ class CampaignSession:
 
         def progress() -> str:
             return terminal.keeping_progress(
-                len(durations), len(places), self.seconds, self._left(), shrinks=bool(waiting)
+                len(durations), len(targets), self.seconds, self._left(), shrinks=bool(waiting)
             )
 
         def go_on() -> bool:
@@ -284,8 +288,8 @@ class CampaignSession:
 
         if any(job.shrink_seconds for job in (*first, *further)):
             self._screen.say(progress())
-        work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
-        work_off(further, executor, tell, has_time, lambda job: keeping.with_share(job, further, self._left()))
+        work_off(first, executor, tell, go_on, lambda job: saver.with_share(job, first, self._left()))
+        work_off(further, executor, tell, has_time, lambda job: saver.with_share(job, further, self._left()))
         self._shrinking |= dict.fromkeys(waiting, OUT_OF_TIME)
         remove_others(directory, self._plan, self._tally)
 
@@ -298,7 +302,7 @@ class CampaignSession:
         return left is None or left > self._keeping.reserve() + self._tally.longest_test
 
     def _report(self, progress: Callable[[], str]) -> None:
-        """Show the progress, if it is time for that."""
+        """Show the progress if a report is due."""
         now = time.monotonic()
         if now >= self._next:
             self._screen.say(progress())
@@ -306,7 +310,7 @@ class CampaignSession:
             self._next = now + self._often
 
     def _left(self) -> float | None:
-        """The seconds until the campaign must end; None if it has no such limit."""
+        """Return the seconds until the time limit, or None if there is no limit."""
         return None if self._plan.seconds is None else self._plan.seconds - self.seconds
 
     def _progress(self) -> str:
@@ -317,10 +321,10 @@ class CampaignSession:
 
     @property
     def keeping_seconds(self) -> float:
-        """The part of `seconds` that came after the tests, in which examples were kept and shrunk."""
+        """The part of `seconds` spent after the tests, on measuring, saving and shrinking examples."""
         return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
 
     @property
     def seconds(self) -> float:
-        """For how long the campaign has run, all sittings together, in seconds."""
+        """The campaign's elapsed time, including earlier sessions."""
         return self._before + time.monotonic() - self._begun

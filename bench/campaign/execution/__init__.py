@@ -1,1 +1,1 @@
-"""Runs the jobs of a plan in workers, and stores a row for each."""
+"""Runs the jobs of a campaign plan in workers, and stores one result row per job."""

@@ -25,7 +25,7 @@ from .row import Arcs
 BUNDLED: Final = Path(contract.__file__).resolve().parent
 ALGORITHMS: Final = ("*/*", "key_value.py", "replicated.py")
 SCAFFOLDING: Final = ("*/bugs.py", "*/invariants.py", "*/system.py", "external/*", "running/*", "services/*")
-"""The files in BUNDLED that have the code of systems, and the files among them that belong to the bench."""
+"""Glob patterns in BUNDLED: the systems' own code, and the test scaffolding to omit from it."""
 INSTALLED: Final = ("site-packages", "dist-packages")
 
 
@@ -40,7 +40,7 @@ def require_traceable(test: Test) -> None:
 
 @contextmanager
 def traced(test: Test, arcs: Arcs) -> Iterator[None]:
-    """Add the arcs to `arcs` that the system's own code takes in this block."""
+    """Record in `arcs` the line transitions that the system's own code executes inside this block."""
     include, omit = _patterns(replace(test, seed=0))
     coverage = Coverage(
         data_file=None, config_file=False, branch=True, concurrency=["greenlet", "thread"], include=include, omit=omit
@@ -55,7 +55,7 @@ def traced(test: Test, arcs: Arcs) -> Iterator[None]:
 
 @cache
 def _patterns(test: Test) -> tuple[list[str], list[str]]:
-    """The files to include and to omit. A user's system is in the packages of its declaration and of its servers."""
+    """Return the include and omit patterns. A user's system spans the packages of its declaration and its servers."""
     declared = test.system if ":" in test.system else catalogue.system_names()[test.system]
     if declared.startswith(f"{OURS}."):
         return [f"{BUNDLED}/{each}" for each in ALGORITHMS], [f"{BUNDLED}/{each}" for each in SCAFFOLDING]
@@ -68,7 +68,7 @@ def _patterns(test: Test) -> tuple[list[str], list[str]]:
 
 
 def _homes(package: str) -> tuple[Path, ...]:
-    """The folders of a package. A single module brings the files beside it, unless it is installed."""
+    """Return a package's folders. For a single module, return its folder, or only its file if it is installed."""
     spec = None if package in (OURS, "__main__") else find_spec(package)
     if spec is not None and spec.submodule_search_locations:
         return tuple(Path(folder).resolve() for folder in spec.submodule_search_locations)

@@ -1,4 +1,4 @@
-"""The code on which the tests of a campaign depend, so that results of two versions are never mixed."""
+"""Identifies the code under test, so that a campaign never mixes the results of two versions."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -12,23 +12,25 @@ from .job import Job
 
 
 def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
-    """What the tests of each system depend on, here and now."""
-    found: dict[str, Provenance] = {}
+    """Return the current provenance of each system."""
+    by_system: dict[str, Provenance] = {}
     for job in reversed([*tests]):
         system = job.test.system
-        provenance = found.get(system) or provenance_of(job.test)
-        found[system] = replace(provenance, files=provenance.files | hashes(job.test))  # Workloads and programs vary.
-    return dict(sorted(found.items()))
+        provenance = by_system.get(system) or provenance_of(job.test)
+        by_system[system] = replace(
+            provenance, files=provenance.files | hashes(job.test)
+        )  # Workloads and programs vary.
+    return dict(sorted(by_system.items()))
 
 
 def names_of(tests: Iterable[Job]) -> dict[str, str]:
-    """The name by which people know each system: `store` for `tested:system`, if it is declared so."""
+    """Map each system to its declared name, such as `tested:system` to `store`."""
     return {system: catalogue.declared_name(system) for system in sorted({job.test.system for job in tests})}
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:
-    """The systems that would be tested with different code, and what is different, in words."""
+    """Yield a message for each system whose code has changed."""
     for system, provenance in before.items():
         changed = differences(provenance, now[system])
-        if changed and changed != differences(now[system], now[system]):  # Uncommitted changes alone are no reason.
+        if changed and changed != differences(now[system], now[system]):  # A dirty working tree alone is not a change.
             yield f"{system} was tested with different code: {'; '.join(changed)}"

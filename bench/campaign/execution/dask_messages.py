@@ -76,7 +76,7 @@ def setup_of(campaign: str, tests: Sequence[Job], bundle: Bundle, limits: Limits
 
 
 def packed(directory: Path) -> bytes:
-    """All that is in a directory, as a compressed archive."""
+    """Return a directory as a tar.gz archive, and delete the directory."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w:gz") as archive:
         archive.add(directory, arcname=".")
@@ -85,13 +85,13 @@ def packed(directory: Path) -> bytes:
 
 
 def unpack(files: bytes, directory: Path) -> None:
-    """Write what was packed, all of it or nothing. Raises RunDirectoryError if that cannot be."""
+    """Replace `directory` with the archive, once that is fully extracted. Raises RunDirectoryError on failure."""
     unfinished = directory.with_name(f".{directory.name}.part")
     try:
         with tarfile.open(fileobj=io.BytesIO(files)) as archive:
-            archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python has it from 3.11.4 on
+            archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Added in Python 3.11.4.
             archive.extractall(unfinished)
-        shutil.rmtree(directory, ignore_errors=True)  # it was cut short
+        shutil.rmtree(directory, ignore_errors=True)  # An incomplete copy may exist.
         unfinished.rename(directory)
     except OSError as error:
         shutil.rmtree(unfinished, ignore_errors=True)

@@ -41,7 +41,7 @@ PING_INTERVAL_SECONDS: Final = 5
 POLL_SECONDS: Final = 1.0
 """How often the scheduler is asked for its workers."""
 MOST_LOST_WORKERS: Final = 4
-"""A job is given up when so many workers have died with it. Dask's default is the same."""
+"""A job is abandoned after this many workers have died while running it. This matches Dask's default."""
 
 
 @dataclass
@@ -72,9 +72,9 @@ class _Task:
 
 
 class Cluster:
-    """The workers of a Dask scheduler at an address such as `tcp://host:8786`. To be used in a `with` statement.
+    """An `Executor` for the Dask scheduler at an address such as `tcp://host:8786`. Use it as a context manager.
 
-    Raises UsageError if nobody answers there, or if it has workers and none of them can run these tests.
+    Raises UsageError if the scheduler does not respond, or if it has workers and none of them can run these tests.
     `early` is as for `Pool`. `warn` reports missing and excluded workers.
     """
 
@@ -124,7 +124,7 @@ class Cluster:
                 if failed := [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]:
                     with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
                         _store(failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply))
-        with suppress(OSError):  # as it is when the scheduler is gone
+        with suppress(OSError):  # The scheduler may be gone.
             self._client.close(timeout=CALL_TIMEOUT_SECONDS)
 
     @property
@@ -134,19 +134,19 @@ class Cluster:
 
     @property
     def threads(self) -> int:
-        """How many tests its workers can run at once."""
+        """The number of tests that the usable workers can run concurrently."""
         return sum(worker.threads for worker in self._workers.values() if worker.is_usable)
 
     def takes(self, job: Job) -> bool:
-        """Whether a thread is free for it. One job is always taken, so that `wait` notices missing workers."""
+        """Return whether there is room for the job. One is always accepted, so that `wait` notices missing workers."""
         return self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads()) or not self.busy
 
     def begin(self, job: Job) -> None:
-        """Queue it. The next `wait` submits it."""
+        """Queue the job. The next `wait` submits it."""
         self._queue.add(job)
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
-        """The tests that are over. Raises ConnectionError if the scheduler is gone, or has no workers for too long."""
+        """Return the new results. Raises ConnectionError if the scheduler is gone, or lacks workers for too long."""
         self._require_workers()
         self._step(seconds)
         while self._warnings:
@@ -336,7 +336,7 @@ class Cluster:
             self._queue.add(job)
 
     def _retry(self, future: Any, reason: str) -> None:
-        """Give up a task and queue its jobs again. A failure in real time is kept instead, as it may not recur."""
+        """Abandon a task and requeue its jobs. A reported real-time failure is recorded instead: it may not recur."""
         task = self._running.pop(future)
         future.release()
         lost_workers = task.batch.lost_workers + 1 if task.batch else 0
@@ -361,7 +361,7 @@ class Cluster:
 
     @contextmanager
     def _connected(self) -> Iterator[None]:
-        """Raise ConnectionError for any error that says that the scheduler is gone."""
+        """Convert errors caused by a lost scheduler to ConnectionError."""
         try:
             yield
         except RunDirectoryError:

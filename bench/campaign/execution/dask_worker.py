@@ -146,12 +146,12 @@ class _Session:
         return row, written
 
     def _encoded(self, row: ResultRow) -> bytes:
-        """The row, with the coordinator's paths in its coverage data and error messages."""
+        """Encode the row, with the coordinator's paths in its coverage data and error messages."""
         here, there = (as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root))
         return as_json(replace(row, worker=_name())).replace(here, there)
 
     def _changed_file(self) -> str | None:
-        """A file that no longer has its hash. Files are read again only if their metadata has changed."""
+        """Return a file whose hash has changed, if any. Files are rehashed only if their metadata has changed."""
         for path, digest in self._hashes.items():
             try:
                 status = os.stat(path)
@@ -165,20 +165,20 @@ class _Session:
 
     def _checked_inventory(self) -> inventory.Inventory:
         output = self._folder / "inventory.json"
-        done = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-m", inventory.__name__, output],
             input=self._setup.tests,
             capture_output=True,
             cwd=self._project.directory,
             env={**os.environ, "PYTHONPATH": self._project.search_path()},
         )
-        if done.returncode:
-            last_line = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-            raise UsageError(last_line or f"loading the tests ended with exit code {done.returncode}")
-        found = msgspec.json.decode(output.read_bytes(), type=inventory.Inventory)
-        if mismatches := "; ".join(dict.fromkeys(inventory.mismatches(self._setup.inventory, found))):
+        if process.returncode:
+            last_line = process.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+            raise UsageError(last_line or f"loading the tests ended with exit code {process.returncode}")
+        actual = msgspec.json.decode(output.read_bytes(), type=inventory.Inventory)
+        if mismatches := "; ".join(dict.fromkeys(inventory.mismatches(self._setup.inventory, actual))):
             raise UsageError(f"its code differs ({mismatches}): install the same versions there")
-        return found
+        return actual
 
     @contextmanager
     def _pool(self, early: Callable[[ResultRow], None]) -> Iterator[Pool]:
@@ -231,7 +231,7 @@ def _worker() -> Any:
 
 @contextmanager
 def _machine(job: Job) -> Iterator[None]:
-    """Share this machine with other tests, or have it alone, whichever workers it has."""
+    """Hold a lock that all workers on this machine use: exclusive for a real-time job, otherwise shared."""
     if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
         yield
         return

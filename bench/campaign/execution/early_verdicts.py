@@ -1,4 +1,4 @@
-"""The failures of jobs that still run. The user hears of them at once, and they count even if their jobs never end."""
+"""Tracks the failures of running jobs. They are reported immediately, and count even if the job never finishes."""
 
 from collections.abc import Callable
 
@@ -6,7 +6,7 @@ from .row import ResultRow
 
 
 class EarlyVerdicts:
-    """Is called with the rows that an executor gets before a job's end. `show` gets each failure, maybe many times."""
+    """The callback for an executor's preliminary rows. It passes each failure to `show`, possibly more than once."""
 
     def __init__(self) -> None:
         self.show: Callable[[ResultRow], None] = lambda _: None
@@ -18,16 +18,16 @@ class EarlyVerdicts:
             self.show(row)
 
     def end(self, row: ResultRow) -> None:
-        """The job of this row has ended."""
+        """Discard the preliminary row of a finished job."""
         self._rows.pop(row.number, None)
 
     def unfinished(self) -> list[ResultRow]:
-        """The rows of the jobs that have not ended."""
+        """Return the latest row of each unfinished job, ordered by job number."""
         return [row for _, row in sorted(self._rows.items())]
 
 
 def is_certain(row: ResultRow) -> bool:
-    """Whether no risky move of the search can still excuse the failure."""
+    """Return False while a pending control run may still attribute the failure to a risky search setting."""
     return "control-pending" not in row.doubts
 
 

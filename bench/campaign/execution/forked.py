@@ -1,4 +1,4 @@
-"""A worker process that is a copy of this one, and so has its modules loaded already."""
+"""A forked worker process, which starts with its modules already loaded."""
 
 import os
 import signal
@@ -14,13 +14,13 @@ class Forked:
     """A worker that writes its errors to `log`. It has the methods of `subprocess.Popen` that the pool uses."""
 
     def __init__(self, log: IO[bytes]) -> None:
-        parent, (jobs, to_worker), (from_worker, answers) = os.getpid(), os.pipe(), os.pipe()
-        sys.stdout.flush()  # or the copy would print it again
+        parent, (jobs, to_worker), (from_worker, results) = os.getpid(), os.pipe(), os.pipe()
+        sys.stdout.flush()  # Otherwise the child would print the buffered output again.
         self.pid = os.fork()
         if not self.pid:
-            _serve(parent, (jobs, answers, log.fileno()))
+            _serve(parent, (jobs, results, log.fileno()))
         os.close(jobs)
-        os.close(answers)
+        os.close(results)
         self.stdin, self.stdout = os.fdopen(to_worker, "wb"), os.fdopen(from_worker, "rb")
         self._code: int | None = None
 
@@ -32,7 +32,7 @@ class Forked:
         self.send_signal(signal.SIGKILL)
 
     def wait(self, timeout: float | None = None) -> int:
-        """The exit code, or 0 if the worker still runs after so many seconds."""
+        """Return the exit code, or 0 if the worker is still running after `timeout` seconds."""
         end = time.monotonic() + (timeout or 0)
         while self._code is None:
             ended, status = os.waitpid(self.pid, 0 if timeout is None else os.WNOHANG)
@@ -46,9 +46,9 @@ class Forked:
 
 
 def _serve(parent: int, streams: tuple[int, int, int]) -> NoReturn:
-    """Be a worker with these standard streams, and never return to the code that the parent is in."""
+    """Run the worker loop on these standard streams. Never return into the parent's call stack."""
     try:
-        os.setsid()  # Ctrl-C is for the parent
+        os.setsid()  # The parent handles Ctrl-C.
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.SIG_DFL)
         for standard, stream in enumerate(streams):

@@ -1,4 +1,4 @@
-"""Runs a few tests one after the other in this process, so that their progress can be shown."""
+"""Runs tests sequentially in this process, so that their progress can be shown."""
 
 from collections.abc import Callable, Sequence
 
@@ -10,7 +10,7 @@ from .row import NOT_STARTED, ResultRow
 
 
 class Here:
-    """This process. `interrupted` says whether the user did not wait for the end of the last test and its judgement."""
+    """An in-process `Executor`. `interrupted` is true if the user stopped the last run or its check."""
 
     def __init__(
         self, progress: Callable[[Progress], None] | None = None, early: Callable[[ResultRow], None] = lambda _: None
@@ -23,22 +23,19 @@ class Here:
 
     @property
     def busy(self) -> bool:
-        """Whether a test has begun."""
         return self._job is not None
 
     def takes(self, job: Job) -> bool:
-        """Whether this test can begin now."""
         return not self.busy
 
     def begin(self, job: Job) -> None:
-        """Begin it."""
         self._job = job
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
-        """The test that has begun, however long it takes.
+        """Run the pending job to completion, ignoring `seconds`.
 
-        The first test, and one in real time, raise as `splitbrain.run` does, because the others would fail in the same
-        way. Any other test gets the row that it would get in a worker.
+        The first job and real-time jobs propagate SplitbrainError and OSError, because later jobs would fail in the
+        same way. Any other error becomes a result row, as in a worker.
         """
         job, self._job = self._job, None
         if job is None:

@@ -1,4 +1,4 @@
-"""One test as a job for a worker process, and the function that runs the job."""
+"""Defines a job, the unit of work of a worker process, and runs it."""
 
 import time
 from collections.abc import Callable
@@ -42,14 +42,20 @@ OUT_OF_TIME: Final = "the campaign ran out of time"
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
-    """A test to be run, the `number`-th of its plan.
+    """A test to run, with its storage settings and limits.
 
-    It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
-    others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
-    With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
-    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
-    aimed run or a walk that fails is replaced by the simplest one that does so too, unless its key is among the
-    `unplaced`. `fixed` names the fields of the test that the user has given, and `effort` what a search has planned.
+    Attributes:
+        number: The job's index in its plan. Reruns have negative numbers.
+        directory: Where to save the run. A simulated run that passes is saved only with `keep_valid`.
+        keep_data: As for `splitbrain.run`, like `pcap`.
+        coverage: Whether to record the branch coverage of the system's code in the result row.
+        budget: The checker's limits: seconds, search states and bytes.
+        shrink_seconds: The CPU time limit for shrinking a saved failure.
+        wall_seconds: The approximate time limit of the whole job. Shrinking stops early to meet it.
+        blames: Whether to localize the failure of a search run, and replace the run with the simplest failing one.
+        unplaced: The keys of failures for which localization is skipped.
+        fixed: The test fields that the user set explicitly.
+        effort: The search's cost record for this run.
     """
 
     number: int = 0
@@ -65,13 +71,13 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     blames: bool = False
     unplaced: tuple[str, ...] = ()
     held_in: str | None = None
-    """Where a job without a `directory` stores its failure at once, in case its campaign does not come to keep it."""
+    """Where a job without a `directory` stores its failure immediately, in case the campaign ends before saving it."""
     fixed: tuple[str, ...] = ()
     effort: SearchCost | None = None
 
     @property
     def alone(self) -> bool:
-        """Whether nothing else may run on the machine meanwhile: in real time, load turns into timeouts."""
+        """Whether the job needs the machine to itself. In real time, other load causes timeouts."""
         return not runtime_kind_for(self.test).repeatable
 
 
@@ -82,10 +88,10 @@ def carry_out(
     tell: Callable[[RunResult], None] | None = None,
     early: Callable[[ResultRow], None] = lambda _: None,
 ) -> ResultRow:
-    """Run the test in this process. A system that does not start is graded so, an interrupted run too.
+    """Run the job in this process. A system that fails to start, or an interrupted run, also produces a row.
 
-    `tell` is given the result, if there is one. `early` gets the row of a failure as soon as that is known, and again
-    when it changes. Until then, anything else raises as in `splitbrain.run`.
+    `tell` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
+    again when it changes. Until a failure is known, other errors propagate as in `splitbrain.run`.
     """
     work = _Work(job, progress, early)
     if not job.coverage:
@@ -99,7 +105,7 @@ def carry_out(
 
 
 class _Work:
-    """A job while it runs."""
+    """The state of a running job."""
 
     def __init__(
         self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[ResultRow], None]
@@ -112,9 +118,9 @@ class _Work:
 
     def finish(self, tell: Callable[[RunResult], None] | None) -> ResultRow:
         job, shrinking, others = self._job, "", list[RunResult]()
-        aftermath = VerdictGuard("locating and tracing the failure", self._has_failed)
+        guard = VerdictGuard("locating and tracing the failure", self._has_failed)
         try:
-            with aftermath:
+            with guard:
                 result = self._run_and_blame()
                 self._result = result
                 if job.shrink_seconds:
@@ -122,17 +128,17 @@ class _Work:
         except ContractError as error:
             return self._timed(without_result(job, NOT_STARTED, str(error)))
         assert self._result is not None
-        with aftermath:
+        with guard:
             others = self._investigation.other_failures(self._result, self._result.directory)
         result = changed(
             self._result,
-            unwritten=(*self._result.unwritten, *aftermath.notes),
-            interrupted=self._result.interrupted or aftermath.interrupted,
+            unwritten=(*self._result.unwritten, *guard.notes),
+            interrupted=self._result.interrupted or guard.interrupted,
         )
         if tell is not None:
             tell(result)
         row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
-        return replace(row, shrinking="; ".join(aftermath.notes) or shrinking) if job.shrink_seconds else row
+        return replace(row, shrinking="; ".join(guard.notes) or shrinking) if job.shrink_seconds else row
 
     def _run_and_blame(self) -> RunResult:
         job = self._job
@@ -182,7 +188,7 @@ class _Work:
         )
 
     def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:
-        """A repeat of a failed run says that it is one."""
+        """Return the progress callback. After a failure, it labels the run as a rerun."""
         return self._investigation.progress_of_rerun(purpose) if self._has_failed() else self._progress
 
     def _know(self, result: RunResult) -> None:
@@ -216,32 +222,32 @@ class _Work:
 
 
 def _second(job: Job, result: RunResult) -> RerunRow:
-    """The row of a repeat that has failed in another way."""
+    """Build the row of a rerun that failed differently from the original run."""
     row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
     return RerunRow(**asdict(row), of=str(job.number), repeats="second", test=result.test)
 
 
 def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: Investigation) -> str:
-    """Shrink a run that has failed, and return why that ended early; "" if it did not.
+    """Shrink a failed run. Return the reason why shrinking was incomplete, or "".
 
-    The smallest run must be explained and kept too, which takes less time.
+    Time is reserved for tracing and saving the shrunk run, which is faster than it was for the original.
     """
-    from ...shrinking.stored_run import shrink_and_save  # Most jobs do without it.
+    from ...shrinking.stored_run import shrink_and_save  # Most jobs do not need this import.
 
     if not result.found_by or result.directory is None or result.unwritten:
         return "the run could not be saved"
-    left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
-    if left <= 0:
+    seconds_left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
+    if seconds_left <= 0:
         return OUT_OF_TIME
-    investigation.allowance = TimeBudget(job.shrink_seconds, left)
+    investigation.allowance = TimeBudget(job.shrink_seconds, seconds_left)
     smallest, finished = shrink_and_save(result, result.directory, investigation)
     if finished:
         return "" if smallest is not None else "no shrink attempt failed in the same way"
-    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
+    return OUT_OF_TIME if seconds_left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
 
 
 def without_result(job: Job, grade: str, sentence: str) -> ResultRow:
-    """The row of a test that came to no result."""
+    """Build the row of a job that produced no run result."""
     test = job.test
     return ResultRow(
         number=job.number,
@@ -263,7 +269,7 @@ def without_result(job: Job, grade: str, sentence: str) -> ResultRow:
 
 
 def broken(job: Job, error: Exception) -> ResultRow:
-    """The row of a test in which Splitbrain itself has failed."""
+    """Build the row for an internal error in Splitbrain."""
     return without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
 
 

@@ -9,26 +9,26 @@ from .job import Job
 from .row import ResultRow
 
 TICK: Final = 0.2
-"""Seconds after which the caller is asked again, if no test is over before."""
+"""The polling interval in seconds while no job finishes."""
 LOOK_AHEAD: Final = 4096
 """The number of waiting jobs that a ready job may overtake."""
 
 
 class Executor(Protocol):
-    """Where tests run."""
+    """Runs jobs: in this process, in a process pool or on a Dask cluster."""
 
     @property
     def busy(self) -> bool:
-        """Whether any test runs."""
+        """Whether any job is unfinished."""
 
     def takes(self, job: Job) -> bool:
-        """Whether this test can begin now."""
+        """Return whether the job can start now."""
 
     def begin(self, job: Job) -> None:
-        """Begin it."""
+        """Start a job that `takes` has accepted."""
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
-        """The tests that are over, as soon as there is one; none if none is after that time."""
+        """Wait up to `seconds` for results, and return them. The sequence may be empty."""
 
 
 def work_off(
@@ -40,14 +40,14 @@ def work_off(
     is_ready: Callable[[Job], bool] = lambda _: True,
     look_ahead: int = LOOK_AHEAD,
 ) -> None:
-    """Run the tests in their order, as many at once as the executor takes, and tell of each when it is over.
+    """Run the jobs in order, as many at a time as the executor accepts, and pass each result to `tell`.
 
-    `more` is asked now and then: once it says no, no further test begins. Those that run are waited for.
-    `adjust` may change a job in the moment in which it begins. A job waits for others until it `is_ready`.
-    Meanwhile, idle workers get later jobs that are ready.
+    `more` is polled. Once it returns False, no new job starts, but running jobs finish. `adjust` may change a job just
+    before it starts. A job waits until it `is_ready` or the executor is idle. Meanwhile, later jobs that are ready may
+    overtake it.
     """
-    left = iter(jobs)
-    waiting = list(islice(left, 1))
+    remaining = iter(jobs)
+    waiting = list(islice(remaining, 1))
     while waiting or executor.busy:
         if not more():
             waiting.clear()
@@ -58,7 +58,7 @@ def work_off(
             else:
                 skipped += 1
             if skipped == len(waiting) and skipped <= look_ahead:
-                waiting.extend(islice(left, 1))
+                waiting.extend(islice(remaining, 1))
         if executor.busy:
             for row in executor.wait(TICK):
                 tell(row)
@@ -67,9 +67,9 @@ def work_off(
 def until(
     jobs: Iterable[Job], executor: Executor, wanted: Callable[[ResultRow], bool], cpu: float = inf
 ) -> tuple[Sequence[ResultRow], bool]:
-    """Run the tests in their order until one is as `wanted`, or all took more than so many seconds of the processor.
+    """Run jobs until a result satisfies `wanted`, or their total CPU time exceeds `cpu` seconds.
 
-    Returns the tests up to that one, in their order, whichever was over first, and whether it was found.
+    Return the rows in job order, up to and including the first match, and whether there was a match.
     """
     rows: list[ResultRow] = []
 
@@ -78,5 +78,5 @@ def until(
 
     work_off(jobs, executor, rows.append, more)
     rows.sort(key=lambda row: row.number)
-    end = next((place for place, row in enumerate(rows, 1) if wanted(row)), None)
+    end = next((position for position, row in enumerate(rows, 1) if wanted(row)), None)
     return rows[:end], end is not None

@@ -1,4 +1,4 @@
-"""Which tests a campaign consists of, as data: the same tests with one seed after the other."""
+"""The campaign plan: a list of tests, each of which runs with consecutive seeds."""
 
 from collections.abc import Container, Iterator, Sequence
 from itertools import count
@@ -22,9 +22,9 @@ SHOWN: Final = ("system", "workload", "faults", "bug", "options")
 
 
 class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
-    """The `tests` take turns: each with its own seed first, then each with the next seed, and so on.
+    """Schedules `tests` round-robin: each with its own seed first, then each with the next seed, and so on.
 
-    That ends after so many `seeds`, or after so many `seconds` of work; None for no such limit.
+    `seeds` limits the runs per test, and `seconds` limits the campaign's duration. None means no limit.
     """
 
     tests: tuple[Job, ...]
@@ -33,29 +33,29 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def size(self) -> int | None:
-        """How many tests there are in the end, None if only time limits them."""
+        """The total number of runs, or None if there is no seed limit."""
         return None if self.seeds is None else self.seeds * len(self.tests)
 
     @property
     def variants(self) -> list[str]:
-        """For each test its bug and options, and the settings in which it differs from tests that look the same."""
+        """A label per test: its bug, its options, and the settings that distinguish it from similar tests."""
         tests = [job.test for job in self.tests]
         return [
             ", ".join(filter(None, (variant(each.bug, each.options), *_differences(each, tests)))) for each in tests
         ]
 
     def from_seed(self, seed: int) -> "CampaignPlan":
-        """The same plan, in which all tests begin with this seed."""
+        """Return a copy in which every test starts at this seed."""
         return replace(self, tests=tuple(replace(job, test=replace(job.test, seed=seed)) for job in self.tests))
 
     def job(self, number: int) -> Job:
-        """The test of that number; they are counted from 0."""
-        more, place = divmod(number, len(self.tests))
-        job = self.tests[place]
-        return replace(job, number=number, test=ending_early(replace(job.test, seed=job.test.seed + more)))
+        """Return the job with this zero-based number."""
+        seed_offset, index = divmod(number, len(self.tests))
+        job = self.tests[index]
+        return replace(job, number=number, test=ending_early(replace(job.test, seed=job.test.seed + seed_offset)))
 
     def job_of(self, row: ResultRow) -> Job:
-        """The job that repeats the run of a row."""
+        """Return the job that reproduces a row's run."""
         if isinstance(row, RerunRow):
             job = replace(self.tests[row.number % len(self.tests)], number=row.number, test=row.test)
         else:
@@ -63,15 +63,15 @@ class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
         return replace(job, test=row.as_run(job.test))
 
     def left(self, done: Container[int]) -> Iterator[Job]:
-        """The tests that are still to be run."""
+        """Yield the jobs whose numbers are not in `done`."""
         numbers = count() if self.size is None else range(self.size)
         return (self.job(number) for number in numbers if number not in done)
 
 
 def ending_early(test: Test) -> Test:
-    """The test, healed at its first violation if it runs simulated servers and a checker can tell so early.
+    """Enable `heal_on_violation` if the test simulates external servers and has a streaming checker.
 
-    The rest of such a run would cost seconds, and so would the rest of each repeat.
+    Continuing after a violation would waste seconds, in the run and in every rerun.
     """
     kind = runtime_kind_for(test)
     if not (kind.costly and kind.repeatable) or test.stop_on_violation or test.requests:
@@ -79,7 +79,7 @@ def ending_early(test: Test) -> Test:
     try:
         system = catalogue.system(test.system, test.world, test.workload, test.options)
         checkers = catalogue.workload(test.workload, system).checkers
-    except SplitbrainError:  # The run will say so.
+    except SplitbrainError:  # The run will report this error.
         return test
     return (
         replace(test, heal_on_violation=True) if any(isinstance(each, StreamedChecker) for each in checkers) else test
@@ -87,7 +87,7 @@ def ending_early(test: Test) -> Test:
 
 
 def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
-    """The settings of the test, as `name=value`, that vary among the tests that agree with it in `SHOWN`."""
+    """Yield `name=value` for the test's settings that vary among the tests with the same `SHOWN` fields."""
     alike = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in SHOWN)]
     for name, option in OPTIONS.items():
         value = getattr(test, name)

@@ -31,14 +31,14 @@ from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, ResultRow
 from .worker import EARLY
 
 OFTEN: Final = 0.5
-"""Seconds after which it is looked again how much time and memory tests have taken."""
+"""Seconds between checks of the time and memory limits."""
 STILL: Final = 10
 CHANCES: Final = 2
-"""How often a test is begun whose process ends: somebody else may have ended it."""
+"""Attempts per job if its worker dies. The worker may have been killed from outside."""
 GRACE: Final = 1.0
-"""Seconds that a process has to end once it has closed its output."""
+"""Seconds to wait for a worker to exit after it closes its output."""
 LOG: Final = 1 << 20
-"""How many bytes at the end of a worker's log are searched for the reason of its end."""
+"""The number of bytes at the end of a worker's log that are searched for the cause of its exit."""
 MODULE: Final = f"{__package__}.worker"
 WINDOWS: Final = sys.platform == "win32"
 """Windows cannot wait for several pipes, nor send Ctrl-C to one process."""
@@ -48,10 +48,10 @@ Forking: TypeAlias = Callable[[], AbstractContextManager[object]]
 
 @dataclass(frozen=True)
 class Limits:
-    """What a test may take: `seconds` and `bytes` of memory.
+    """The time and memory limits of one test.
 
-    They are seconds of the processor, so that a busy machine ends no test; one that stands still is ended by the clock,
-    after STILL times as long. In real time they are seconds of the clock, beside those that the test is to last.
+    `seconds` is CPU time, so that a busy machine causes no timeouts. A hung test is killed after `STILL` times as much
+    wall time. For a real-time test, `seconds` is wall time, added to the test's planned duration.
     """
 
     seconds: float = 600.0
@@ -60,18 +60,18 @@ class Limits:
 
 @dataclass(frozen=True)
 class Project:
-    """The working directory of the processes, and further folders, relative to it, from which they import."""
+    """The workers' working directory, and additional import folders relative to it."""
 
     directory: Path = Path()
     import_path: Sequence[str] = ()
     exports_import_path: bool = False
 
     def search_path(self) -> str:
-        """The PYTHONPATH of the processes."""
+        """Return the workers' PYTHONPATH."""
         return self._prepended_to(search_path())
 
     def exported_path(self) -> str | None:
-        """The PYTHONPATH of the servers that they start."""
+        """Return the PYTHONPATH of the servers that the workers start."""
         inherited = os.environ.get("PYTHONPATH")
         return self._prepended_to(inherited) if self.exports_import_path else inherited
 
@@ -81,12 +81,12 @@ class Project:
 
 
 class Pool:
-    """So many processes, which are started when they are needed. To be used in a `with` statement, by one thread.
+    """An `Executor` with up to `processes` workers, started on demand. Use it as a context manager, in one thread.
 
-    With `forking`, they are copies of this process where that is possible, and need not load any modules. It gives a
-    context in which no other thread holds a lock, because a copy would wait for such a lock for ever.
+    With `forking`, workers are forked where possible, which saves import time. `forking` must return a context in which
+    no other thread holds a lock, because the child would deadlock on it.
 
-    `early` is as for `carry_out`. A failure that it has got stays the row of its job, whatever happens to the worker.
+    `early` is as for `carry_out`. A failure reported to it remains the job's result even if the worker dies.
     """
 
     def __init__(
@@ -117,24 +117,22 @@ class Pool:
         self._selector.close()
 
     def kill(self) -> None:
-        """End them all. What runs is given up."""
+        """Kill all workers, abandoning their jobs."""
         with INTERRUPTS.held():
             for key in [*self._selector.get_map().values()]:
                 self._end(key.data)
 
     @property
     def busy(self) -> bool:
-        """Whether anything runs."""
         return bool(self._working)
 
     def takes(self, job: Job) -> bool:
-        """Whether it can begin now: there is a process for it, and nobody who wants to be alone."""
+        """Return whether the job can start now. A real-time job never runs concurrently with another job."""
         if self._working and (job.alone or self._working[0].job.alone):
             return False
         return len(self._working) < self._processes
 
     def begin(self, job: Job) -> None:
-        """Begin a test that it takes."""
         if self._free:
             worker = self._free.pop()
         else:
@@ -144,8 +142,8 @@ class Pool:
         self._working.append(worker)
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
-        """The tests that are over, as soon as there is one; none if none is after that time."""
-        if not self._selector.get_map():  # Windows cannot wait for nothing.
+        """Wait up to `seconds` for results, and enforce the limits."""
+        if not self._selector.get_map():  # On Windows, `select` needs at least one socket.
             time.sleep(seconds)
             return []
         rows = [row for key, _ in self._selector.select(seconds) if (row := self._over(key.data)) is not None]
@@ -155,13 +153,13 @@ class Pool:
         return rows
 
     def interrupt(self) -> None:
-        """Do to all tests that run what Ctrl-C does to one: they end soon, with what they know."""
+        """Send Ctrl-C to all running jobs, so that they finish soon with partial results."""
         for worker in self._working:
             worker.chances = 1
             worker.interrupt()
 
     def _over(self, worker: "_Worker") -> ResultRow | None:
-        """The answer of a process that has something to say; None if its test goes on, or begins again."""
+        """Handle a worker's output or exit. Return its job's final row, or None if no job has finished."""
         lines = worker.lines()
         for line in lines or ():
             row = msgspec.json.decode(line.removeprefix(EARLY), type=ResultRow)
@@ -173,28 +171,30 @@ class Pool:
             self.early(row)
         if lines is not None:
             return None
-        if worker not in self._working:  # somebody ended it while it had nothing to do
+        if worker not in self._working:  # It was killed while idle.
             self._end(worker)
             return None
         job, chances = worker.job, worker.chances - 1
-        code, said = self._end(worker, GRACE)
+        code, error_text = self._end(worker, GRACE)
         if worker.given_up:
             return worker.last_row(without_result(job, INTERRUPTED, "the run was abandoned"))
         if chances and worker.known is None:
             self.begin(job)
             self._working[-1].chances = chances
             return None
-        sentence = f"the process ended {ending(code)}" + (f": {said}" if said else "")
+        sentence = f"the process ended {ending(code)}" + (f": {error_text}" if error_text else "")
         return worker.last_row(without_result(job, DIED, sentence))
 
     def _beyond_limits(self, worker: "_Worker") -> ResultRow | None:
-        """End a test that takes too much, and say so; None if it does not."""
+        """If the job exceeds a limit, kill its worker and return its row."""
         job = worker.job
-        most = self._limits.seconds + job.shrink_seconds
-        clock = time.monotonic() - worker.begun
-        late = clock > most + job.test.time / SECOND if job.alone else clock > STILL * most or worker.cpu() > most
+        limit = self._limits.seconds + job.shrink_seconds
+        elapsed = time.monotonic() - worker.begun
+        late = (
+            elapsed > limit + job.test.time / SECOND if job.alone else elapsed > STILL * limit or worker.cpu() > limit
+        )
         if late:
-            grade, sentence = TIMED_OUT, f"the run did not finish within {most:,.0f} s"
+            grade, sentence = TIMED_OUT, f"the run did not finish within {limit:,.0f} s"
         elif worker.memory() > self._limits.bytes:
             grade, sentence = (
                 OUT_OF_MEMORY,
@@ -205,21 +205,21 @@ class Pool:
         self._end(worker)
         return worker.last_row(without_result(job, grade, sentence))
 
-    def _end(self, worker: "_Worker", patience: float = 0.0) -> tuple[int, str]:
-        """End a process, and what it has started. Its exit code, and what it said last."""
+    def _end(self, worker: "_Worker", grace_seconds: float = 0.0) -> tuple[int, str]:
+        """Stop a worker and clean up its servers. Return its exit code and error message."""
         alone = worker in self._working and worker.job.alone
-        for among in (self._working, self._free):
-            if worker in among:
-                among.remove(worker)
+        for workers in (self._working, self._free):
+            if worker in workers:
+                workers.remove(worker)
         self._selector.unregister(worker.answers)
-        code, said = worker.end(patience)
+        code, error_text = worker.end(grace_seconds)
         if alone:
             clean()
-        return code, said
+        return code, error_text
 
 
 class _Worker:
-    """A process, and the test that it runs."""
+    """A worker process and its current job."""
 
     job: Job
     begun: float
@@ -232,7 +232,7 @@ class _Worker:
     def __init__(self, forking: Forking | None, project: Project) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
         self._process: subprocess.Popen[bytes] | Forked
-        with blocked():  # until it runs a test: a starting Python would show a traceback
+        with blocked():  # Ctrl-C during Python's startup would print a traceback. The worker unblocks it for each job.
             if forking is None:
                 self._process = _started(self._log, project)
             else:
@@ -244,24 +244,24 @@ class _Worker:
         self.answers: IO[bytes] = _through_socket(self._process.stdout) if WINDOWS else self._process.stdout
 
     def begin(self, job: Job) -> None:
-        """Tell it to run a test."""
+        """Send a job to the worker."""
         self.job, self.begun, self.chances = job, time.monotonic(), CHANCES
         self.known = None
         self._cpu = cpu_of(self._process.pid, ended_children=True)
-        self._log.seek(0)  # for both processes
+        self._log.seek(0)  # Both processes share the file offset.
         self._log.truncate()
-        with suppress(OSError):  # it has ended, which its answers will tell
+        with suppress(OSError):  # If the worker has died, `lines` reports it.
             self._jobs.write(msgspec.json.encode(job) + b"\n")
             self._jobs.flush()
 
     def lines(self) -> list[bytes] | None:
-        """The whole lines that have come; None if it has ended. No line stays in a buffer, where `select` is blind."""
+        """Return the complete lines received, or None at EOF. No line stays buffered, where `select` would miss it."""
         data = cast(BufferedReader, self.answers).read1()
         *lines, self._unread = (self._unread + data).split(b"\n")
         return lines if data else None
 
     def last_row(self, unfinished: ResultRow) -> ResultRow:
-        """The row of a job that did not come to its end."""
+        """Return the row of an aborted job: its early verdict if there is one, otherwise `unfinished`."""
         if self.known is None:
             return unfinished
         return msgspec.structs.replace(self.known, warnings=(f"the verdict stands, but {unfinished.sentence}",))
@@ -274,7 +274,7 @@ class _Worker:
             self._process.send_signal(signal.SIGINT)
 
     def cpu(self) -> float:
-        """The seconds of the processor that the test has taken with its programs, 0 where the system does not tell."""
+        """Return the job's CPU seconds, including child processes, or 0 if unavailable."""
         if sys.platform != "linux":
             return 0.0
         from ...runtimes.processes.throttling import tree  # It needs Unix.
@@ -282,7 +282,7 @@ class _Worker:
         return sum(cpu_of(each.pid, ended_children=True) for each in tree(self._process.pid)) - self._cpu
 
     def memory(self) -> int:
-        """The bytes that it takes, 0 where the system does not tell."""
+        """Return the worker's resident memory in bytes, or 0 if unavailable."""
         if not sys.platform.startswith("linux"):
             return 0
         try:
@@ -292,7 +292,7 @@ class _Worker:
         return pages * os.sysconf("SC_PAGE_SIZE")
 
     def end(self, patience: float) -> tuple[int, str]:
-        """Its exit code, and what it said last, "" if nothing. It is killed if it does not end by itself in time."""
+        """Wait up to `patience` seconds, then kill the worker. Return its exit code and error message, if any."""
         with suppress(OSError):
             self._jobs.close()
         with suppress(subprocess.TimeoutExpired):
@@ -300,13 +300,13 @@ class _Worker:
         self._process.kill()
         code = self._process.wait()
         self.answers.close()
-        said = _cause_in(self._log) if self._log.seek(0, os.SEEK_END) else ""
+        error_text = _cause_in(self._log) if self._log.seek(0, os.SEEK_END) else ""
         self._log.close()
-        return code, said
+        return code, error_text
 
 
 def _cause_in(log: IO[bytes]) -> str:
-    """The reason for a worker's end, from its log, which has no name."""
+    """Extract the cause of a worker's exit from its log. The log is copied, because `cause_of` needs a path."""
     with tempfile.TemporaryDirectory() as folder:
         log.seek(max(0, log.seek(0, os.SEEK_END) - LOG))
         copy = Path(folder, "worker.log")
@@ -315,7 +315,7 @@ def _cause_in(log: IO[bytes]) -> str:
 
 
 def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
-    """A socket with the lines of the pipe, which a thread copies until the pipe ends."""
+    """Relay a pipe through a socket in a background thread, because Windows cannot `select` on pipes."""
     reader, writer = socket.socketpair()
 
     def copy() -> None:
@@ -329,17 +329,17 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
 
 
 def _started(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
-    """A worker in a new Python."""
-    fixed = {"PYTHONHASHSEED": "0", "PYTHONPATH": project.search_path()}
+    """Start a worker in a new Python interpreter."""
+    for_worker = {"PYTHONHASHSEED": "0", "PYTHONPATH": project.search_path()}
     for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}
-    before = msgspec.json.encode(for_servers).decode()
+    server_variables = msgspec.json.encode(for_servers).decode()
     return subprocess.Popen(
-        [sys.executable, "-m", MODULE, str(os.getpid()), before],
+        [sys.executable, "-m", MODULE, str(os.getpid()), server_variables],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=log,
         cwd=project.directory,
-        env={**os.environ, **fixed},
-        start_new_session=True,  # Ctrl-C is for the campaign
+        env={**os.environ, **for_worker},
+        start_new_session=True,  # The campaign handles Ctrl-C.
         creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),  # the same on Windows
     )

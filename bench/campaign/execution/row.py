@@ -21,7 +21,7 @@ from ...definition.test import Test
 from ...exit_codes import BAD_INPUT, OWN_ERROR, exit_code_for
 
 VERSION: Final = 1
-"""Of the format. A later one may add fields, and never changes what these mean."""
+"""The format version. Later versions may add fields, but never change the meaning of existing ones."""
 
 NOT_STARTED: Final = "not started"
 DIED: Final = "died"
@@ -29,37 +29,54 @@ TIMED_OUT: Final = "timed out"
 OUT_OF_MEMORY: Final = "out of memory"
 ERROR: Final = "error"
 INTERRUPTED: Final = "interrupted"
-"""What may become of a test beside the grades of a run: the system does not start; the process in which it ran ended;
-it took longer, or more memory, than a test may; an error of Splitbrain's own; Ctrl-C came before there
-was a run to grade."""
+"""The `grade` values of jobs without a verdict.
+
+In order: the system did not start, the worker died, the time or memory limit was exceeded, Splitbrain had an internal
+error, or Ctrl-C came before there was a run to check.
+"""
 INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
-"""The grades of runs that have ended as planned, but prove nothing."""
+"""The verdicts of runs that finished normally, but neither passed nor failed."""
 
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
-"""For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""
+"""The executed line transitions of each file, as (from, to) pairs in the format of coverage.py."""
 
 Repeated: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
-"""A repeat runs an example itself, its plan with another seed, or today's test in its place. Or it measures a plan.
+"""The purpose of a rerun.
 
-A `second` is a repeat of a failed run that has failed in another way.
+- example: a stored example with its original seed.
+- plan: the example's fault schedule with another seed.
+- test: a current test, as a substitute for an example that no longer tests for the failure.
+- measure: a fault schedule with another seed, to estimate its failure rate.
+- second: a rerun that failed differently from the original run.
 """
 
 
 class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
-    """One test, and what came of it.
+    """The result of one job.
 
-    `number` is its place in the plan. `grade` is that of the run, or one of the words above. `cause` is equal for runs
-    that fail alike, "" if it passed; `found_by` names what found it. `operations` counts what clients asked,
-    `faults_hit` the faults that had an effect. `started` is in seconds since 1970, `at` in seconds of the campaign when
-    the test was over, `seconds` how long it took, `cpu` the seconds of the processor. `command` shows the run again,
-    `directory` is where it was kept, "" if it was not. `warnings` says which files could not be written.
-    `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
-    was measured; a stored row has only those that no earlier row of its system has. `run_warnings` are the warnings
-    that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
-    did not pass, because its seed alone does not repeat it. Only a job that shrinks has `shrinking`, which says why
-    that ended early, and is "" if it did not. `formerly` is the cause that earlier versions gave to this run, if its
-    anomaly has a more exact name now. `key` names the cause without a sentence. `others` are the repeats within the job
-    that have failed in another way; they are not stored with it. Only a run of a search has an `effort`.
+    Attributes:
+        number: The job's index in the plan.
+        grade: The run's verdict, or one of the constants above.
+        cause: A text that is equal for similar failures. Empty if the run passed.
+        found_by: The checks that detected the failure.
+        operations: The number of client operations.
+        faults_hit: The number of faults that had an effect.
+        started: The start, in Unix time.
+        at: The campaign's elapsed seconds when the job finished.
+        seconds: The job's wall time. `cpu` is its CPU time.
+        command: The command that reproduces the run.
+        directory: Where the run was saved. Empty if it was not.
+        warnings: Problems that do not affect the verdict, such as files that could not be written.
+        tested: None if the job had no result, or the row was stored without these counts.
+        arcs: None unless coverage was measured. A stored row omits the arcs of its system's earlier rows.
+        run_warnings: The warnings that a standalone run would print.
+        sites: The crash-point coverage of simulated servers.
+        plan: The fault schedule of a search run that did not pass. Its seed alone does not reproduce it.
+        formerly: The `cause` in earlier releases, if the anomaly now has a more precise name.
+        shrinking: Set only by jobs that shrink: why shrinking was incomplete, or empty.
+        key: An identifier of the failure that does not depend on message text.
+        others: The job's reruns that failed differently. They are not stored with this row.
+        effort: Set only for search runs.
     """
 
     version: int = VERSION
@@ -113,14 +130,14 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """As in `RunRecord`."""
 
     def as_run(self, planned: Test) -> Test:
-        """The planned test with all that a search has chosen for this run."""
+        """Return the planned test with the search's choices for this run applied."""
         sizes = dict(self.effort.sizes) if self.effort else {}
         test = replace(planned, workload=self.workload, **sizes)
         return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
 
     @property
     def exit_code(self) -> int:
-        """That of the test alone."""
+        """The exit code that this run would have on its own."""
         return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or exit_code_for(self.grade)
 
     @property
@@ -135,9 +152,9 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def place(self) -> str:
-        """The sites that alone repeat the failure; "" if none are known.
+        """The crash points that suffice to reproduce the failure. Empty if none are known.
 
-        Stall points do not count, because the window of one race has many, and each would make a cause of its own.
+        Suspension points are excluded: one race window contains many, and each would create its own failure group.
         """
         if self.sites is None or self.sites.needs_earlier_faults:
             return ""
@@ -155,20 +172,20 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_doubted(self) -> bool:
-        """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
+        """Whether the run had a failure that may not be a bug. Even one such run prevents a campaign from passing."""
         return "risky-move" in self.doubts or "unclear-response" in self.doubts
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:
-        """Of several runs that fail alike, the one with the least is the easiest to understand.
+        """A sort key that puts the simplest of several similar failures first.
 
-        In a campaign, only a run in real time has a directory. It comes last, because it cannot be shrunk.
+        In a campaign, only real-time runs have a directory. They sort last, because they cannot be shrunk.
         """
         return bool(self.directory), self.operations, self.faults_hit, self.seed
 
 
 class RerunRow(ResultRow, frozen=True, kw_only=True):
-    """A run that is not in the plan, which is one line of `repeats.jsonl`. It `repeats` a part `of` an example."""
+    """One line of `repeats.jsonl`: a run outside the plan. `of` identifies its example, and `repeats` its purpose."""
 
     of: str
     repeats: Repeated
@@ -176,6 +193,6 @@ class RerunRow(ResultRow, frozen=True, kw_only=True):
 
     @property
     def has_looked(self) -> bool:
-        """Whether it has passed. An aimed run must also have stopped a server at the place of its example's failure."""
+        """Whether the rerun passed, and also hit every crash or suspension point of its example's failure."""
         blamed = self.test.plan.blamed if self.test.plan else ()
         return self.passed and set(blamed) <= set(self.sites.tried + self.sites.stalled if self.sites else ())

@@ -1,4 +1,4 @@
-"""Lets the search (bench/search/scheduler.py) plan the jobs of simulated systems, and tells it of their rows."""
+"""Connects jobs to the search scheduler (bench/search/scheduler.py), which plans them and learns from results."""
 
 from collections.abc import Collection, Sequence
 from math import inf
@@ -21,10 +21,11 @@ from .row import ResultRow
 
 
 class SearchJobs:
-    """`tests` take turns, as in a `CampaignPlan`. Raises RunDirectoryError if `runs` has an unreadable table of sites.
+    """Holds a scheduler for each searched test. `tests` run round-robin, as in a `CampaignPlan`.
 
-    A `campaign` keeps the table with which it began in its directory. When it is resumed it tells all its rows again,
-    and the table in `runs` may have them already. With `only`, a benchmark leaves out kinds of runs.
+    The initial coverage tables are copied to the `campaign` directory: a resumed campaign reports all its rows again,
+    and the tables in `runs` may already include them. Benchmarks use `only` to restrict the run kinds. Raises
+    RunDirectoryError if a table cannot be read.
     """
 
     def __init__(
@@ -35,44 +36,44 @@ class SearchJobs:
         only: Collection[RunKind] = get_args(RunKind),
     ) -> None:
         self._runs, self._tests = runs, len(tests) or 1
-        self._chooses_workload = {place for place, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
+        self._chooses_workload = {index for index, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
         kinds = [kinds_of(job.test) for job in tests]
-        searched = {place: job for place, job in enumerate(tests) if kinds[place] != ("drawn",)}
-        self._keys = {place: key_of(job.test) for place, job in searched.items() if is_traced(job.test)}
+        searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
+        self._keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
         if campaign is not None and self._keys and not (campaign / SITES).exists():
             write_tables(campaign, {key: read_table(runs, key) for key in self._keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
-        for place, job in searched.items():
-            wanted = [kind for kind in kinds[place] if kind in only]
-            table = read_table(campaign or runs, self._keys[place]) if place in self._keys else CoverageTable()
-            self._schedulers[place] = Scheduler(job.test, wanted, table, job.fixed)
+        for index, job in searched.items():
+            wanted = [kind for kind in kinds[index] if kind in only]
+            table = read_table(campaign or runs, self._keys[index]) if index in self._keys else CoverageTable()
+            self._schedulers[index] = Scheduler(job.test, wanted, table, job.fixed)
 
     def is_ready(self, job: Job) -> bool:
-        """Whether the runs have ended from which this job learns."""
-        number, place = divmod(job.number, self._tests)
-        return place not in self._schedulers or self._schedulers[place].is_ready(number)
+        """Return whether all runs that this job depends on have finished."""
+        number, index = divmod(job.number, self._tests)
+        return index not in self._schedulers or self._schedulers[index].is_ready(number)
 
     def planned(self, job: Job) -> Job:
-        """The job as the search wants it. It must be the first one that is ready."""
-        number, place = divmod(job.number, self._tests)
-        if place in self._chooses_workload:
+        """Apply the search's choices to a job, which must be the first ready job of its test."""
+        number, index = divmod(job.number, self._tests)
+        if index in self._chooses_workload:
             job = _with_test(job, replace(job.test, workload=workload_of_run(number)))
-        if place not in self._schedulers:
+        if index not in self._schedulers:
             return job
-        turn = self._schedulers[place].next_test(number, job.test)
+        turn = self._schedulers[index].next_test(number, job.test)
         blames = turn.test.plan is not None
         return replace(_with_test(job, turn.test), effort=turn.effort, blames=blames, unplaced=turn.unplaced)
 
     def tell(self, row: ResultRow) -> None:
-        """A job has ended."""
-        number, place = divmod(row.number, self._tests)
-        if place in self._schedulers:
-            self._schedulers[place].learn(number, row.effort.work if row.effort else 0, row.sites or RunCoverage())
+        """Report a finished job to its scheduler."""
+        number, index = divmod(row.number, self._tests)
+        if index in self._schedulers:
+            self._schedulers[index].learn(number, row.effort.work if row.effort else 0, row.sites or RunCoverage())
 
     def save(self, last: float = inf) -> None:
-        """Store the tables, with the jobs up to the number `last`. Raises RunDirectoryError if that fails."""
+        """Store the coverage of the jobs up to number `last`. Raises RunDirectoryError on failure."""
         keys = self._keys.items()
-        tables = {key: self._schedulers[place].final_table((last - place) / self._tests) for place, key in keys}
+        tables = {key: self._schedulers[index].final_table((last - index) / self._tests) for index, key in keys}
         if tables:
             write_tables(self._runs, tables)
 

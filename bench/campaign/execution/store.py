@@ -1,14 +1,14 @@
-"""The directory of a campaign, from which a campaign that was killed can be resumed.
+"""Reads and writes the campaign directory, from which a killed campaign can be resumed.
 
-runs/<name>.html                leads to the page of the newest campaign of that name
-runs/<name>/                    the next campaign of that name is <name>-2, and so on
-    campaign.json               the plan, and the code that ran it
-    results.jsonl               a line for each test that is over, written at once
-    repeats.jsonl               the same for the repeats of examples
-    causes.json                 the causes that the next campaign is to remember
-    index.html                  all of it to look at
-    <run id>/                   runs that were kept
-    held/<number>/              failures of simulated servers without their logs, until the campaign has kept them
+runs/<name>.html                redirects to the latest report of that campaign
+runs/<name>/                    later campaign runs use <name>-2, and so on
+    campaign.json               the plan and the code versions
+    results.jsonl               one line per finished run, written immediately
+    repeats.jsonl               one line per rerun
+    causes.json                 the failure database for the next campaign run
+    index.html                  the report
+    <run id>/                   saved runs
+    held/<number>/              failures of simulated servers, without logs, until they are saved in full
 """
 
 import re
@@ -54,7 +54,7 @@ class Labels(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CampaignMetadata(Labels, frozen=True, kw_only=True):
-    """The content of `campaign.json`. `provenance` has what the tests of each system depend on."""
+    """The content of `campaign.json`. `provenance` identifies the code of each system."""
 
     version: int = VERSION
     plan: CampaignPlan
@@ -62,9 +62,9 @@ class CampaignMetadata(Labels, frozen=True, kw_only=True):
 
 
 class Store:
-    """Takes down what became of each test. To be used in a `with` statement; nobody else can write there meanwhile.
+    """Appends result rows to a file under an exclusive lock. Use it as a context manager.
 
-    Raises RunDirectoryError if it cannot be written, or is in use.
+    Raises RunDirectoryError if the file is locked or cannot be written.
     """
 
     def __init__(self, directory: Path, file: str = ROWS) -> None:
@@ -77,7 +77,7 @@ class Store:
             self._file.close()
             raise RunDirectoryError(f"{directory}: this campaign is still running")
         self._size = _whole(self._path)
-        self._file.truncate(self._size)  # a line that was not written to its end
+        self._file.truncate(self._size)  # Drop an incomplete last line.
 
     def __enter__(self) -> "Store":
         return self
@@ -88,7 +88,7 @@ class Store:
         self._file.close()
 
     def write(self, row: ResultRow) -> None:
-        """Write a line, whole or not at all."""
+        """Append a row. A partial write is rolled back."""
         line = as_json(row) + b"\n"
         try:
             written = 0
@@ -97,23 +97,23 @@ class Store:
         except OSError as error:
             with suppress(OSError):
                 self._file.truncate(self._size)
-            what = f"{self._path}: cannot be written: {error.strerror}"
+            problem = f"{self._path}: cannot be written: {error.strerror}"
             raise RunDirectoryError(
-                f"{what}; finished runs are saved: free some space and continue with --resume"
+                f"{problem}; finished runs are saved: free some space and continue with --resume"
             ) from None
         self._size += len(line)
 
 
 def held_place(campaign: Path, number: int) -> Path:
-    """Where the failure of a test is stored until it is kept."""
+    """Return the temporary directory of a failed job that has not been saved in full yet."""
     return campaign / HELD / str(number)
 
 
 def create(runs: Path, about: CampaignMetadata) -> Path:
-    """A directory for a new campaign, whole or not at all. Raises RunDirectoryError if that cannot be."""
+    """Create a campaign directory with its metadata. On failure, remove it and raise RunDirectoryError."""
     data = msgspec.json.format(msgspec.json.encode(about, order="deterministic"), indent=2)
     name = about.name
-    last = max(_found(runs, name), default=0)  # there may be gaps: old ones are removed
+    last = max(_found(runs, name), default=0)  # Pruning leaves gaps in the numbers.
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
         try:
@@ -132,12 +132,12 @@ def create(runs: Path, about: CampaignMetadata) -> Path:
 
 
 def campaigns(runs: Path, name: str) -> list[Path]:
-    """The campaigns of that name, the newest last."""
+    """Return the directories of the campaign runs with this name, oldest first."""
     return [path for _, path in sorted(_found(runs, name).items())]
 
 
 def read_about(directory: Path) -> CampaignMetadata:
-    """What ran there. Raises RunDirectoryError if it cannot be read."""
+    """Read `campaign.json`. Raises RunDirectoryError on failure."""
     path = directory / CAMPAIGN
     try:
         about = msgspec.json.decode(path.read_bytes(), type=CampaignMetadata)
@@ -156,8 +156,7 @@ def read_labels(directory: Path) -> Labels:
 
 
 def read_rows(directory: Path) -> Iterator[ResultRow]:
-    """What became of the tests, in the order in which they were over; a line that was not written to its end is left
-    out. Raises RunDirectoryError if one cannot be read."""
+    """Yield the rows in completion order, except an incomplete last line. Raises RunDirectoryError on failure."""
     return _read(directory / ROWS, ResultRow)
 
 
@@ -170,7 +169,7 @@ def read_inputs(directory: Path) -> dict[str, str]:
 
 
 def read_repeats(directory: Path) -> Iterator[RerunRow]:
-    """The same for the repeats."""
+    """Like `read_rows`, for reruns."""
     return _read(directory / REPEATS, RerunRow)
 
 
@@ -200,22 +199,22 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
 
 
 def _found(runs: Path, name: str) -> dict[int, Path]:
-    """The campaigns of that name, by their numbers. `etcd-3` may also be the first campaign of another name."""
+    """Map run numbers to the directories of this campaign. `etcd-3` may instead be the name of another campaign."""
     pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")
-    found = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
-    return {int(match[1] or 1): path for match, path in found if match and read_labels(path).name in ("", name)}
+    candidates = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
+    return {int(match[1] or 1): path for match, path in candidates if match and read_labels(path).name in ("", name)}
 
 
 def _whole(path: Path) -> int:
-    """How many bytes of a file are whole lines."""
+    """Return the file's size in bytes, excluding an incomplete last line."""
     size = path.stat().st_size
     with open(path, "rb") as file:
         end = size
         while end:
             begin = max(0, end - (1 << 16))
             file.seek(begin)
-            found = file.read(end - begin).rfind(b"\n")
-            if found >= 0:
-                return begin + found + 1
+            newline = file.read(end - begin).rfind(b"\n")
+            if newline >= 0:
+                return begin + newline + 1
             end = begin
     return 0

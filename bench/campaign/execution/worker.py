@@ -1,7 +1,7 @@
-"""A process that runs tests, one at a time: `python -m splitbrain.bench.campaign.execution.worker PARENT VARIABLES`.
+"""The worker process: `python -m splitbrain.bench.campaign.execution.worker PARENT VARIABLES`.
 
-It reads a job from each line of its standard input, and answers it with a line on its standard output.
-Before that line, it may send rows that begin with EARLY. It ends when its parent does, however that happens.
+It reads one job per line from standard input, and writes each result as a line to standard output. Preliminary rows,
+prefixed with `EARLY`, may precede the result. The worker exits with its parent, even if that is killed.
 """
 
 import gc
@@ -26,24 +26,24 @@ EARLY: Final = b"!"
 
 
 def main(parent: int, variables: Mapping[str, str | None]) -> None:
-    """Serve the parent until it closes the input. `variables` are as programs that tests start are to find them."""
+    """Run jobs until the input closes. `variables` sets the environment of child processes; None unsets a name."""
     die_with(parent)
     for name, value in variables.items():
         os.environ.pop(name, None)
         if value is not None:
             os.environ[name] = value
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # also where the campaign runs in the background
-    jobs, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # systems under test read nothing of ours,
-    os.dup2(2, 1)  # and print nothing into it
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # Background processes inherit an ignored SIGINT.
+    jobs, results = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # Systems under test must not read the job stream,
+    os.dup2(2, 1)  # or write to the result stream.
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(OBJECTS)
 
-    def answer(row: ResultRow, mark: bytes = EARLY) -> None:
-        with blocked():  # Half a line would spoil the next one too.
-            answers.write(mark + as_json(row) + b"\n")
-            answers.flush()
+    def answer(row: ResultRow, prefix: bytes = EARLY) -> None:
+        with blocked():  # A partial line would corrupt the next one too.
+            results.write(prefix + as_json(row) + b"\n")
+            results.flush()
 
     for line in jobs:
         answer(_row(decoder.decode(line), answer), b"")
@@ -51,7 +51,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
 
 
 def _row(job: Job, early: Callable[[ResultRow], None]) -> ResultRow:
-    """What became of the test, whatever it raises."""
+    """Run the job, converting errors and Ctrl-C to a result row."""
     try:
         with unblocked():
             return carry_out(job, early=early)

@@ -17,7 +17,7 @@ EXCLUDED: Final = (r"\bBroken\(", r"raise NotImplementedError", r"\bassert_never
 
 
 def branches(arcs: Mapping[str, Collection[tuple[int, int]]]) -> Branches:
-    """The branches in the functions of these files. Code outside of functions runs before any test, and is left out."""
+    """Summarize branch coverage within functions. Module-level code runs before any test, and is excluded."""
     reports, total, missing = _reports(arcs), 0, 0
     unreached: list[Unreached] = []
     for file, report in reports.items():
@@ -49,7 +49,7 @@ def _reports(arcs: Mapping[str, Collection[tuple[int, int]]]) -> dict[str, Any]:
 
 
 class _Source:
-    """A file, whose syntax tree gives words for a branch."""
+    """A parsed source file, used to describe missed branches."""
 
     def __init__(self, file: str) -> None:
         with tokenize.open(file) as opened:
@@ -62,7 +62,7 @@ class _Source:
         self._forks |= {node.pattern.lineno: node for node in self._nodes if isinstance(node, ast.match_case)}
 
     def unreached(self, name: str, function: Mapping[str, Any]) -> Iterator[Unreached]:
-        """The places in a function at which unreached code begins. Branches within such code are not listed."""
+        """Yield the start of each unreached region of a function. Branches inside such a region are omitted."""
         executed, missing = set(function["executed_lines"]), set(function["missing_lines"])
         if missing and not executed:
             functions = (node for node in self._nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))

@@ -1,4 +1,4 @@
-"""Keeps the simplest runs of each symptom, and shrinks one. A simulated run is repeated to write its directory."""
+"""Saves the simplest runs of each failure signature, and shrinks one. A simulated run is saved by rerunning it."""
 
 import shutil
 from collections.abc import Iterator, Sequence
@@ -19,18 +19,18 @@ from .failure_groups import anomaly_of
 from .tally import Tally
 
 KEEPING: Final = 10
-"""To keep and explain a failing run takes about so many times as long as the run."""
+"""The estimated time to trace and save a failure, as a multiple of the run's duration."""
 SHRINKING: Final = 60
-"""The same for shrinking it."""
+"""The corresponding factor for shrinking."""
 MEASURING: Final = 8
-"""The same for running its plan with other seeds."""
+"""The corresponding factor for rerunning its fault schedule with other seeds."""
 MOST_RESERVED: Final = 0.5
-"""Tests get at least the other part of a campaign's time."""
+"""The largest fraction of a campaign's time that is reserved for this work."""
 
 
 @dataclass(frozen=True)
 class ExampleSaver:
-    """Plans the jobs that keep `examples` runs of each symptom and shrink the first, `at_once` at a time."""
+    """Plans the jobs that save `examples` runs per signature and shrink the first. `at_once` jobs run concurrently."""
 
     directory: Path
     plan: CampaignPlan
@@ -40,7 +40,7 @@ class ExampleSaver:
     at_once: int
 
     def reserve(self) -> float:
-        """The seconds that should be left after the last test, for the symptoms that were seen so far."""
+        """Return the seconds to reserve after the last test for the failures seen so far."""
         needed = []
         groups_to_save = self.tally.groups.values() if self.examples else ()
         for group in groups_to_save:
@@ -53,9 +53,9 @@ class ExampleSaver:
         return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
 
     def missing(self) -> tuple[list[Job], list[Job]]:
-        """The runs that are still to be kept or shrunk: one for each name of a cause, and further ones.
+        """Return the pending save and shrink jobs as two lists: one job per anomaly or crash point, and the rest.
 
-        Of the further runs, those come first that show an anomaly by another operation. They are shrunk too.
+        The second list starts with runs that show the same anomaly in a different operation. They are shrunk too.
         """
         first, repeated, others = list[Job](), list[Job](), list[Job]()
         anomalies = set()
@@ -72,9 +72,9 @@ class ExampleSaver:
         return first, repeated + others
 
     def with_share(self, job: Job, jobs: Sequence[Job], left: float | None) -> Job:
-        """The job with its share of the seconds that are `left` for it and the later ones of the `jobs`.
+        """Limit a shrink job to its share of the `left` seconds.
 
-        The shares are equal, and what a quick job does not use goes to the later ones.
+        The time is divided equally between this and the later shrink jobs. Unused time goes to the later ones.
         """
         if left is None or not job.shrink_seconds:
             return job
@@ -82,35 +82,35 @@ class ExampleSaver:
         return replace(job, wall_seconds=left / ceil(waiting / max(1, self.at_once)))
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
-        """The job that keeps a run, unless that is done. A run in real time was kept while it ran."""
-        where, job = place_of(self.directory, self.plan, row), self.plan.job_of(row)
-        seconds = self.shrink_seconds if shrink and not (where / SHRUNK_DIR / REPORT).exists() else 0.0
-        if not job.alone and (seconds or not (where / REPORT).exists()):
-            yield replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
+        """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
+        directory, job = place_of(self.directory, self.plan, row), self.plan.job_of(row)
+        seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
+        if not job.alone and (seconds or not (directory / REPORT).exists()):
+            yield replace(job, directory=str(directory), coverage=False, shrink_seconds=seconds)
 
 
 def place_of(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
-    """Where the run is kept, if it is."""
+    """Return the directory for the saved run. It may not exist."""
     if row.directory:
         return directory / row.directory
     return run_path(directory.parent, directory.name, plan.job_of(row).test)
 
 
 def stored_at(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
-    """Where the run can be read: where it is kept, or where it is held if the campaign was interrupted before that."""
-    kept, held = place_of(directory, plan, row), held_place(directory, row.number)
-    return held if held.is_dir() and not (kept / REPORT).exists() else kept
+    """Return the run's directory, or its temporary one if the campaign was interrupted before saving it."""
+    saved, held = place_of(directory, plan, row), held_place(directory, row.number)
+    return held if held.is_dir() and not (saved / REPORT).exists() else saved
 
 
 def put_in_place(row: ResultRow, where: Path) -> None:
-    """Move an example to where it belongs: it was written beside one that was cut short there."""
+    """Move a saved example to `where`, replacing an incomplete copy that had occupied the name."""
     if row.directory and Path(row.directory) != where:
         shutil.rmtree(where, ignore_errors=True)
         Path(row.directory).rename(where)
 
 
 def remove_others(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
-    """Remove runs that are no example any more: others of the same symptom are easier to understand."""
+    """Delete the saved runs that simpler examples have replaced."""
     wanted = {place_of(directory, plan, row) for group in tally.groups.values() for row in group.examples}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:
         if path not in wanted:

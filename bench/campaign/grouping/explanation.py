@@ -1,4 +1,4 @@
-"""Explains a symptom by its kept run: the story, the faults that it needs, and the code in which it ends."""
+"""Reads a failure's details from its saved run: the trace, the required faults and the final handler."""
 
 import re
 from dataclasses import dataclass
@@ -16,9 +16,11 @@ from ..execution.row import ResultRow
 
 @dataclass(frozen=True)
 class Explanation:
-    """The run of a `row`. `results` are those of the shrunk run if there is one, and None if no run shows the symptom.
+    """The saved details of a row's run.
 
-    `recorded_size` is the size before shrinking, and None if the run was not shrunk.
+    Attributes:
+        results: Taken from the shrunk run if there is one. None if no saved run shows the failure.
+        recorded_size: The size before shrinking. None if the run was not shrunk.
     """
 
     row: ResultRow
@@ -36,78 +38,78 @@ class Explanation:
 
     @property
     def command(self) -> str:
-        """The command that repeats the run of which the story is told."""
+        """The command that reproduces the shrunk run, or else the original."""
         return replay_command(self.report.parent / SHRUNK_DIR) if self.report and self.is_shrunk else self.first_command
 
     @property
     def first_command(self) -> str:
-        """The command that repeats the run before shrinking. An aimed run is known by the plan in its directory."""
+        """The command that reproduces the original run. A search run needs the fault schedule in its directory."""
         return replay_command(self.report.parent) if self.report and self.row.plan else self.row.command
 
     @property
     def place(self) -> str:
-        """Where a server had to be stopped for the failure; "" if that is not known."""
+        """The crash point or race location. Empty if unknown."""
         return (self.results.record.place if self.results else "") or self.row.place
 
     @property
     def finding(self) -> Finding | None:
-        """The invariant that broke first, if any did."""
+        """The earliest finding that is not ignored, such as an invariant violation."""
         findings = () if self.results is None else self.results.record.findings
         return min((each for each in findings if not each.is_ignored), key=lambda finding: finding.time, default=None)
 
     @property
     def sentence(self) -> str:
-        """The failure of the run."""
+        """A one-line description of the failure."""
         if self.results is None or self.results.violation is None:
             return self.row.sentence
         return self.results.violation.title
 
     @property
     def needs(self) -> tuple[Family, ...] | None:
-        """The family of each fault that the failure needs; None if that is not known."""
+        """The type of each required fault. None if unknown."""
         return None if self.results is None else required_faults(self.results, is_shrunk=self.is_shrunk)
 
     @property
     def function(self) -> str:
-        """The handler in which the story ends, such as `on_Vote (raft/election.py:64)`; "" if that is not known.
+        """The handler in which the trace ends, such as `on_Vote (raft/election.py:64)`. Empty if unknown.
 
-        For an assertion inside a server, it is the function and the place of the assertion.
+        For an assertion inside a server, this is the assertion's function and source location.
         """
         finding = self.finding
         if finding is not None and finding.location:
             return f"{finding.function} ({finding.location})" if finding.function else finding.location
         last = self._last_event()
-        place, _, name = last.handler.rpartition(" ") if last else ("", "", "")
-        return f"{name} ({place})" if name else ""
+        location, _, name = last.handler.rpartition(" ") if last else ("", "", "")
+        return f"{name} ({location})" if name else ""
 
     @property
     def calls(self) -> str:
-        """The files and functions that ran in that handler, without the numbers of their lines."""
+        """The files and functions that ran in the final handler, without line numbers."""
         last = self._last_event()
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
 
     def _last_event(self) -> Event | None:
-        story = self.story
-        if story is None or not story.look_at:
+        trace = self.story
+        if trace is None or not trace.look_at:
             return None
-        last = next((position for position in story.look_at if position not in story.raised), None)
-        return next((event for event in story.events if event.position == last), None)
+        last = next((position for position in trace.look_at if position not in trace.raised), None)
+        return next((event for event in trace.events if event.position == last), None)
 
 
 def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Family, ...] | None:
-    """The family of each fault that a run's failure requires; None if that is unknown."""
+    """Return the type of each fault that the failure requires, or None if unknown."""
     if results.violation is None:
         return None
-    record, story = results.record, results.record.story
-    if not record.faults_begun or (story is not None and story.needs_no_fault):
+    record, trace = results.record, results.record.story
+    if not record.faults_begun or (trace is not None and trace.needs_no_fault):
         return ()
-    if story is None or not is_shrunk:
+    if trace is None or not is_shrunk:
         return None
-    return tuple(effect.family for effect in record.effects if effect.unit in story.needs) or None
+    return tuple(effect.family for effect in record.effects if effect.unit in trace.needs) or None
 
 
 def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:
-    """Read the run that is kept in the directory, if it is."""
+    """Read the run saved in `directory`, if there is one."""
     if directory is None or not (directory / REPORT).exists():
         return Explanation(row)
     recorded, smallest = read_results(directory), read_results(directory / SHRUNK_DIR)

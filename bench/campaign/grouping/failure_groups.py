@@ -1,4 +1,4 @@
-"""Puts symptoms together that seem to have one cause. In doubt they stay apart, so that no bug hides behind another."""
+"""Merges failure signatures that appear to have one cause. In doubt they stay separate, so that no bug is hidden."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -18,16 +18,16 @@ from .statuses import Status
 from .tally import ConfigurationKey, SignatureBucket, Tally
 
 NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
-"""Faults that only lose, delay or repeat messages, by the first word of their family."""
+"""The name prefixes of fault types that only drop, delay or duplicate messages."""
 
 T = TypeVar("T")
 PlaceOf = Callable[[ResultRow], Path | None]
-"""Finds the directory in which a test is kept."""
+"""Returns the directory of a saved run."""
 
 
 @dataclass(frozen=True)
 class Part:
-    """The runs with one symptom, and the explanation of the simplest."""
+    """The runs with one failure signature, and the details of the simplest one."""
 
     group: SignatureBucket
     explanation: Explanation
@@ -35,7 +35,7 @@ class Part:
 
 @dataclass(frozen=True)
 class FailureGroup:
-    """One thing to fix. The first of its `parts` gives it its name and its explanation."""
+    """Failures that probably have one cause. The first part provides the group's name and explanation."""
 
     parts: tuple[Part, ...]
 
@@ -99,12 +99,12 @@ class FailureGroup:
 
     @property
     def families(self) -> frozenset[str]:
-        """The families of faults that had an effect in every one of its runs."""
+        """The fault types that had an effect in every run of the group."""
         return frozenset.intersection(*(part.group.families for part in self.parts))
 
     @property
     def new(self) -> bool:
-        """Whether there were earlier campaigns, and none of its symptoms was open."""
+        """Whether there were earlier campaign runs, and none of the group's signatures was open."""
         return all(part.group.new for part in self.parts)
 
     @property
@@ -121,36 +121,37 @@ class FailureGroup:
 
     @property
     def status(self) -> Status:
-        """In the first campaign of a name, every failure has the status `new`."""
+        """In a campaign's first run, every failure that is not listed as known is `new`."""
         if self.known or not self.failed:
             return "known" if self.known else "no verdict"
         return "still there" if any(part.group.is_old for part in self.parts) else "new"
 
 
 def causes_of(tally: Tally, place_of: PlaceOf) -> list[FailureGroup]:
-    """The causes, in the order in which people want to see them."""
+    """Merge the tally's buckets into failure groups, and return them in display order."""
     parts = [Part(group, explanation_of(group.examples[0], place_of(group.examples[0]))) for group in tally.sorted()]
-    found: list[list[Part]] = []
+    groups: list[list[Part]] = []
     for part in sorted(parts, key=lambda each: (each.explanation.needs is None, -each.group.count)):
-        fitting = next((others for others in found if belongs_to(part, others)), None)
-        if fitting is None:
-            found.append([part])
+        matching = next((others for others in groups if belongs_to(part, others)), None)
+        if matching is None:
+            groups.append([part])
         else:
-            fitting.append(part)
-    return sorted((FailureGroup(tuple(each)) for each in found), key=_rank)
+            matching.append(part)
+    return sorted((FailureGroup(tuple(each)) for each in groups), key=_rank)
 
 
 def belongs_to(part: Part, others: Sequence[Part]) -> bool:
-    """Whether a symptom seems to have the cause of the others.
+    """Return whether `part` appears to have the same cause as `others`.
 
-    The first of them has the best explanation. A symptom that was not shrunk must not link two that end differently.
+    A part with known required faults is compared only with the first of them, which has the best explanation. Otherwise
+    an unshrunk part could link two parts whose traces end differently.
     """
     if _must_agree(part.group) != _must_agree(others[0].group):
         return False
     if {LOST, STALE} <= {each.group.symptom.origin.reason for each in (part, *others)}:
         return False  # A lost write must not hide behind a stale read.
     if part.group.symptom.place:
-        return True  # They have the same place.
+        return True  # They have the same crash point.
     if part.explanation.needs is None:
         return any(_show_same_anomaly(part, other) for other in others)
     return _end_alike(part, others[0])
@@ -169,10 +170,10 @@ def _must_agree(group: SignatureBucket) -> tuple[object, ...]:
 
 
 def _end_alike(one: Part, other: Part) -> bool:
-    """Whether the shrunk runs need the same kinds of faults, and the same functions run in their last steps.
+    """Return whether both runs require the same fault kinds, and execute the same functions in their last step.
 
-    Where no code is seen, they must show the same anomaly. Else both must break invariants, or fail one checker.
-    Crashes with different exceptions are different bugs.
+    If no code was traced, they must also show the same anomaly. Otherwise both must violate invariants, or fail the
+    same checker. Crashes with different exceptions are different bugs.
     """
     first, second = one.explanation, other.explanation
     if first.needs is None or second.needs is None:
@@ -193,19 +194,19 @@ def _show_same_anomaly(one: Part, other: Part) -> bool:
 
 
 def _kinds(families: Iterable[Family]) -> set[str]:
-    """The kinds of these faults. Those of the network do not count, since messages are late without any fault too."""
+    """Return the fault kinds, excluding network faults: messages are also delayed without any fault."""
     kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
     return kinds - NETWORK
 
 
 def _sum(counters: Iterable[Counter[T]]) -> Counter[T]:
-    """Unlike `+`, this keeps the keys with the count 0, which only repeats have had."""
+    """Sum the counters. Unlike `+`, preserve zero counts, which mark failures seen only in reruns."""
     total: Counter[T] = Counter()
     for each in counters:
         total.update(each)
     return total
 
 
-def _rank(cause: FailureGroup) -> tuple[bool, bool, bool, int, str]:
-    """The key for sorting causes: known ones last, then failures before others, new before old, frequent first."""
-    return cause.known, not cause.failed, not cause.new, -cause.count, cause.full_name
+def _rank(group: FailureGroup) -> tuple[bool, bool, bool, int, str]:
+    """Return the sort key: known groups last, then failures first, new before old, and frequent before rare."""
+    return group.known, not group.failed, not group.new, -group.count, group.full_name

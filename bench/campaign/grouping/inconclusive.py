@@ -1,4 +1,4 @@
-"""Decides whether a campaign has tested enough, although some of its runs prove nothing."""
+"""Decides whether a campaign has too many inconclusive runs to pass."""
 
 from collections import Counter
 from typing import Final
@@ -8,7 +8,7 @@ from splitbrain.reports.formatting.text import pluralize, sanitize_text
 from .tally import ConfigurationKey, Tally
 
 ONE_IN: Final = 5
-"""One in so many runs may be inconclusive."""
+"""One in this many runs may be inconclusive."""
 
 
 def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
@@ -20,20 +20,20 @@ def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
     if not tally.count:
         return "no new test was run" if has_repeats else "nothing was tested"
     groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
-    unexcused = sum((group.tests for group in groups), Counter[int]())
-    for place, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
+    inconclusive = sum((group.tests for group in groups), Counter[int]())
+    for index, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
         kind, grades = configuration.kind, configuration.grades
         runs = f"{pluralize(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
             return f"nothing was tested in {runs}"
-        if unexcused[place] > max(1, grades.total() / ONE_IN):
-            return f"too many runs are inconclusive ({unexcused[place]:,} of {runs})"
-    if unexcused.total() > tally.count / ONE_IN:
-        return f"too many runs are inconclusive ({unexcused.total():,} of {tally.count:,})"
+        if inconclusive[index] > max(1, grades.total() / ONE_IN):
+            return f"too many runs are inconclusive ({inconclusive[index]:,} of {runs})"
+    if inconclusive.total() > tally.count / ONE_IN:
+        return f"too many runs are inconclusive ({inconclusive.total():,} of {tally.count:,})"
     return ""
 
 
 def _name(tally: Tally, kind: ConfigurationKey) -> str:
-    """The system, and the rest of the kind if the system has several."""
+    """Return the system's name, followed by the configuration if the system has several."""
     has_others = sum(each.kind.system == kind.system for each in tally.runs.values()) > 1
     return sanitize_text(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))

@@ -1,4 +1,4 @@
-"""What the runs of a failure group have in common, and how earlier campaigns and `known` patterns match it."""
+"""Failure signatures (`symptom` in the code), and their matching against earlier campaigns and `known` patterns."""
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -15,9 +15,9 @@ from ..execution.row import INCONCLUSIVE, ResultRow
 
 @dataclass(frozen=True)
 class FailureSignature:
-    """How the runs of a group failed.
+    """Identifies how a run failed. The fields come from `ResultRow`.
 
-    A system with a planted bug is other code. The fields are those of `ResultRow`.
+    A system with a planted bug counts as a different system.
     """
 
     system: str

@@ -1,9 +1,9 @@
-"""The statuses that a cause can have in a campaign."""
+"""The statuses of a failure group in a campaign run."""
 
 from typing import Final, Literal, TypeAlias, get_args
 
 Status: TypeAlias = Literal["new", "back", "still there", "not seen", "no verdict", "known", "gone", "not tested"]
 STATUSES: Final[tuple[Status, ...]] = get_args(Status)
-"""In the order in which causes are listed."""
+"""In display order."""
 FAILING: Final = ("new", "back", "still there", "not seen")
-"""A cause with such a status makes the campaign fail."""
+"""A group with one of these statuses fails the campaign."""

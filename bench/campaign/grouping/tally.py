@@ -1,4 +1,4 @@
-"""Counts the grades of tests, and groups their failures by symptom."""
+"""Counts verdicts, and sorts the runs that did not pass into buckets by failure signature."""
 
 from bisect import insort
 from collections import Counter
@@ -24,11 +24,11 @@ from .caveats import CaveatCounts
 from .signature import FailureSignature, is_known
 
 GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
-"""The columns that every table has. Others come with the first test that needs them."""
+"""The columns that the summary table always has. Others are added when a run needs them."""
 
 
 class ConfigurationKey(NamedTuple):
-    """What the tests of one line of the table have in common."""
+    """Identifies a row of the summary table."""
 
     system: str
     workload: str
@@ -55,9 +55,9 @@ class Runs:
 
 @dataclass
 class SignatureBucket:
-    """The runs with one symptom, with the `examples` that are the easiest to understand, best first.
+    """The runs with one failure signature. `examples` holds the simplest ones, best first.
 
-    `count` is the number of tests with it, and `repeats` the number of repeats.
+    `count` is the number of planned runs, and `repeats` the number of reruns.
     """
 
     symptom: FailureSignature
@@ -67,14 +67,14 @@ class SignatureBucket:
     examples: list[ResultRow] = field(default_factory=list)
     new: bool = False
     is_old: bool = False
-    """In the first campaign of a name, a symptom is neither new nor old."""
+    """In a campaign's first run, a signature is neither new nor old."""
     known: bool = False
     kinds: Counter[ConfigurationKey] = field(default_factory=Counter)
-    """How many runs of each kind of test failed in this way."""
+    """The number of runs with this signature, by configuration."""
     tests: Counter[int] = field(default_factory=Counter)
-    """The same for each test of the plan, by its place there."""
+    """The same, by the test's index in the plan."""
     families: frozenset[str] = frozenset()
-    """The families of faults that had an effect in every one of these runs."""
+    """The fault types that had an effect in every one of these runs."""
 
     @property
     def name(self) -> str:
@@ -83,7 +83,7 @@ class SignatureBucket:
 
     @property
     def failed(self) -> bool:
-        """Whether the system was wrong, rather than that nobody knows."""
+        """Whether these runs are definite failures, as opposed to runs without a verdict."""
         return self.examples[0].exit_code == INVALID
 
     @property
@@ -97,11 +97,14 @@ class SignatureBucket:
 
 
 class Tally:
-    """All tests of a campaign that are over. Its size depends on the number of kinds and symptoms, not of tests.
+    """The totals of all finished runs. Its size grows with the configurations and signatures, not with the runs.
 
-    `keep` is how many examples of each group are wanted, `before` has the keys of the symptoms of earlier campaigns
-    (None: there was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need
-    no attention. `variants` are those of the plan, if there is one. `names` are the declared names of systems.
+    Args:
+        keep: The number of examples per bucket.
+        before: The signature keys of earlier campaign runs. None if there were none: nothing then counts as new.
+        known: Names or glob patterns of failures that need no attention.
+        variants: `CampaignPlan.variants`, if there is a plan.
+        names: The declared name of each system.
     """
 
     def __init__(
@@ -116,25 +119,25 @@ class Tally:
         self.groups: dict[tuple[FailureSignature, bool], SignatureBucket] = {}
         """By symptom, and by whether a `known` pattern matches: a pattern never covers a run that it does not match."""
         self.runs: dict[int, Runs] = {}
-        """For each test of the plan, by its place there."""
+        """By the test's index in the plan."""
         self.codes: Counter[int] = Counter()
         self.count = 0
         self.repeats: Counter[str] = Counter()
-        """The number of repeats that have `passed`, `failed`, and `inconclusive`."""
+        """Rerun counts, with the keys `passed`, `failed` and `inconclusive`."""
         self.ended = 0.0
         self.by_system: dict[str, RunCounts] = {}
-        """The sum of what the runs of each system have tested."""
+        """The summed run counters of each system."""
         self.operations: Counter[str] = Counter()
         """The number of operations in the runs of each system."""
         self.warned: dict[str, tuple[int, ResultRow]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
         self.caveats = CaveatCounts()
         self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
-        """For each system and each kind of excused failure, the first seed with it and its warning."""
+        """The first seed and warning of each ignored failure, by system and normalized message."""
         self.sites: dict[str, SiteCoverage] = {}
-        """For each simulated server, the sites of its runs."""
+        """The crash-point coverage of each system."""
         self.efforts: dict[str, Efforts] = {}
-        """For each system that a search has planned runs for, their sum."""
+        """The total search effort of each system."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
         self._shares: dict[str, Shares] = {}
         self._keep = max(1, keep)
@@ -144,11 +147,11 @@ class Tally:
         self._names = names or {}
 
     def add(self, row: ResultRow) -> SignatureBucket | None:
-        """Count a test. Its group, if it is the first in it."""
+        """Count a planned run. Return its bucket if the run created it."""
         self.count += 1
         self.ended = max(self.ended, row.at)
-        place, kind = self._kind_of(row)
-        self.runs.setdefault(place, Runs(kind)).add(row)
+        index, kind = self._kind_of(row)
+        self.runs.setdefault(index, Runs(kind)).add(row)
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
         self.operations[row.system] += row.operations
         if row.tested is not None:
@@ -171,7 +174,7 @@ class Tally:
         return None if row.passed else self._add_symptom(row, is_test=True)
 
     def add_repeat(self, row: ResultRow) -> SignatureBucket | None:
-        """Count a repeat of an example. Only a failure has a group, because no verdict on a repeat is required."""
+        """Like `add`, for a rerun. Only failures get a bucket, because reruns are allowed to be inconclusive."""
         self.ended = max(self.ended, row.at)
         has_failed = row.exit_code == INVALID
         self.repeats["failed" if has_failed else "passed" if row.passed else "inconclusive"] += 1
@@ -190,13 +193,13 @@ class Tally:
         return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.listed()]
 
     def new_arcs(self, row: ResultRow) -> Arcs | None:
-        """The arcs of a test that no counted test of its system has taken."""
+        """Return the row's coverage arcs that are new for its system."""
         known = self._arcs.get(row.system, {})
         new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
         return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
 
     def new_sites(self, row: ResultRow) -> RunCoverage | None:
-        """The sites of a test, without the sites and operations that a counted test of its system has seen."""
+        """Return the row's crash-point coverage, without the sites and operations already seen for its system."""
         known = self.sites.get(row.system)
         if row.sites is None or known is None:
             return row.sites
@@ -206,7 +209,7 @@ class Tally:
 
     @cached_property
     def coverage(self) -> dict[str, Branches]:
-        """The coverage of each system for which it was measured. To be read when all tests are counted."""
+        """The branch coverage of each measured system. It is cached, so read it only after the last run."""
         if not self._arcs:
             return {}
         from .branch_coverage import branches  # coverage.py is slow to load
@@ -220,7 +223,7 @@ class Tally:
 
     @property
     def failures(self) -> int:
-        """How many tests showed for certain that a system is wrong, in a way that is not known."""
+        """The number of definite failures that match no `known` pattern."""
         return self.codes[INVALID]
 
     @property
@@ -237,17 +240,17 @@ class Tally:
 
     @property
     def longest_test(self) -> float:
-        """The mean seconds of a run, for the test of the plan whose runs take longest."""
+        """The mean run duration of the slowest test, in seconds."""
         return max((runs.seconds / runs.count for runs in self.runs.values()), default=0.0)
 
     @property
     def grades(self) -> Counter[str]:
-        """How often each grade was given."""
+        """The number of runs with each verdict."""
         return sum(self.kinds.values(), Counter())
 
     @property
     def tested(self) -> RunCounts:
-        """The sum of what all runs have tested."""
+        """The summed counters of all runs."""
         return sum(self.by_system.values(), RunCounts())
 
     @property
@@ -256,12 +259,12 @@ class Tally:
         return ConfigurationKey._fields if any(kind.options for kind in self.kinds) else ConfigurationKey._fields[:-1]
 
     def variants(self, system: str) -> dict[str, Counter[str]]:
-        """The grades of a system's tests, by their options."""
-        found: dict[str, Counter[str]] = {}
+        """Return a system's verdict counts, by options."""
+        by_options: dict[str, Counter[str]] = {}
         for kind, grades in sorted(self.kinds.items()):
             if kind.system == system:
-                found.setdefault(kind.options, Counter()).update(grades)
-        return found
+                by_options.setdefault(kind.options, Counter()).update(grades)
+        return by_options
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -269,21 +272,21 @@ class Tally:
         return *GRADES, *sorted(set(map(verdict_name, self.grades)) - set(GRADES))
 
     def sorted(self) -> Iterator[SignatureBucket]:
-        """The groups, in the order in which people want to see them."""
+        """Return the buckets in display order."""
         return iter(sorted(self.groups.values(), key=lambda group: group.rank))
 
     def _kind_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
-        """The place of a row's test in the plan, and its kind."""
-        place = row.number % (len(self._variants) or 1)
-        options = self._variants[place] if self._variants else variant(row.bug, row.options)
-        return place, ConfigurationKey(row.system, row.workload, row.faults, options)
+        """Return the plan index and the configuration of a row's test."""
+        index = row.number % (len(self._variants) or 1)
+        options = self._variants[index] if self._variants else variant(row.bug, row.options)
+        return index, ConfigurationKey(row.system, row.workload, row.faults, options)
 
     def _add_symptom(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:
-        symptom, (place, kind) = FailureSignature.of(row), self._kind_of(row)
+        symptom, (index, kind) = FailureSignature.of(row), self._kind_of(row)
         families = frozenset(row.tested.episodes if row.tested else ())
         known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
-        first = (symptom, known) not in self.groups
-        if first:
+        is_first = (symptom, known) not in self.groups
+        if is_first:
             is_old = self._before is not None and any(each in self._before for each in symptom.keys)
             new = self._before is not None and not is_old
             self.groups[symptom, known] = SignatureBucket(
@@ -293,13 +296,13 @@ class Tally:
         group.count += is_test
         group.repeats += not is_test
         group.kinds[kind] += is_test
-        group.tests[place] += is_test
+        group.tests[index] += is_test
         group.families &= families
         if not row.command or all(_run_of(row) != _run_of(each) for each in group.examples):
             insort(group.examples, row, key=lambda each: each.cost)
         del group.examples[self._keep :]
         self.codes[0 if group.known else row.exit_code] += 1
-        return group if first else None
+        return group if is_first else None
 
 
 def shown_name(system: str, names: Mapping[str, str]) -> str:
@@ -309,5 +312,5 @@ def shown_name(system: str, names: Mapping[str, str]) -> str:
 
 
 def _run_of(row: ResultRow) -> tuple[object, ...]:
-    """Equal for a repeat and a test that are the same simulated run."""
+    """Return a key that is equal for two rows of the same simulated run."""
     return row.command, row.plan, row.directory

@@ -1,4 +1,4 @@
-"""Counts how often versions of a database show a finding, and decides whether they differ by more than chance."""
+"""Compares the failure rates of database versions, and tests whether the difference is significant."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -15,7 +15,7 @@ SIGNIFICANT: Final = 0.05
 
 @dataclass
 class Tally:
-    """The runs of one version. `others` are those that neither passed nor showed the finding, by their outcome."""
+    """The run counts of one version. `others` counts, by outcome, runs that neither passed nor had the failure."""
 
     label: str
     found: int = 0
@@ -28,7 +28,7 @@ class Tally:
         return self.found + self.passed
 
     def add(self, grade: str, found_by: Collection[str], wanted: Collection[str], directory: Path | None) -> None:
-        """Count a run. It shows the finding if it fails one of the `wanted` checks."""
+        """Count a run. It reproduces the failure if it fails one of the `wanted` checks."""
         if set(found_by) & set(wanted):
             self.found += 1
             self.example = self.example or directory
@@ -57,7 +57,7 @@ def comparisons(tallies: Sequence[Tally]) -> Iterator[str]:
 
 
 def fisher(one: Tally, other: Tally) -> float:
-    """The probability that equal versions split their findings at least this unevenly (two-sided)."""
-    found = one.found + other.found
-    ways = [comb(one.runs, share) * comb(other.runs, found - share) for share in range(found + 1)]
+    """Return the two-sided p-value of Fisher's exact test for equal failure rates."""
+    failures = one.found + other.found
+    ways = [comb(one.runs, share) * comb(other.runs, failures - share) for share in range(failures + 1)]
     return sum(each for each in ways if each <= ways[one.found]) / sum(ways)

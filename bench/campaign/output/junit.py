@@ -1,4 +1,4 @@
-"""A campaign as JUnit's XML, which servers for continuous integration show: a test case for each cause."""
+"""Renders a campaign as JUnit XML for CI servers, with one test case per failure group."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
@@ -18,11 +18,11 @@ from ..tracking.triage import Triage
 from .terminal import absence, counted_name, is_tolerated, mark, repeated
 
 TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped", "gone": "system-out"}
-"""The element in the case of a cause with this status. All other causes are failures."""
+"""The XML element for each group status. Any other status is a `failure`."""
 
 
 def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: float = 0.0) -> str:
-    """The file. Besides the causes, it has a green case for each kind of test with passes and no failure."""
+    """Return the XML. Each configuration without a failure also gets a passing test case."""
     tally = triage.tally
     with_cause = {kind for cause in triage.causes if not is_tolerated(triage, cause) for kind in cause.kinds}
     cases = [
@@ -55,25 +55,25 @@ def _of_kind(kind: ConfigurationKey, system: str, runs: int) -> Element:
 
 
 def _of_causes(triage: Triage) -> Iterator[Element]:
-    """A case for each cause. Equal names get numbers, because CI servers show only one case of a name."""
-    taken: Counter[tuple[str, str]] = Counter()
+    """Yield a test case per group. Duplicate names are numbered, because CI servers would show only one of them."""
+    name_counts: Counter[tuple[str, str]] = Counter()
 
     def case(cause: FailureGroup | TrackedFailure, tag: str, message: str, lines: Iterable[str]) -> Element:
         name = sanitize_text(f"{cause.name}, bug {cause.bug}" if cause.bug else cause.name)
-        taken[cause.system_name, name] += 1
-        number = taken[cause.system_name, name]
-        made = Element(
+        name_counts[cause.system_name, name] += 1
+        number = name_counts[cause.system_name, name]
+        element = Element(
             "testcase", classname=sanitize_text(cause.system_name), name=name + f" ({number})" * (number > 1)
         )
-        outcome = SubElement(made, tag, {} if tag == "system-out" else {"message": message})
+        outcome = SubElement(element, tag, {} if tag == "system-out" else {"message": message})
         outcome.text = "\n".join(map(printable, filter(None, lines)))
-        return made
+        return element
 
     for cause in triage.causes:
-        shown = cause.explanation
+        example = cause.explanation
         message = (
-            f"{f'{cause.count} × ' if cause.count else ''}{verdict_name(shown.row.grade)}: "
-            f"{sanitize_text(shown.sentence)}"
+            f"{f'{cause.count} × ' if cause.count else ''}{verdict_name(example.row.grade)}: "
+            f"{sanitize_text(example.sentence)}"
         )
         title = ", ".join(filter(None, (counted_name(cause), mark(triage, cause))))
         tests = cause.options and f"with {cause.options}"
@@ -87,12 +87,12 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
 
 
 def _example(cause: FailureGroup) -> Iterator[str]:
-    """The evidence, the story, the command and the report of the run that is shown for the cause."""
-    shown = cause.explanation
-    if shown.results is not None and shown.results.violation is not None:
-        yield from (line.text for line in violation_lines(shown.results.violation))
-    if shown.results is not None and shown.story is not None:
-        yield from story_text(shown.story, shown.results.record.started_at)
-    yield shown.first_command + (" # before shrinking" if shown.is_shrunk else "")
-    if shown.report is not None:
-        yield f"Report: {shown.report}"
+    """Yield the counterexample, trace, reproduction command and report path of the group's example."""
+    example = cause.explanation
+    if example.results is not None and example.results.violation is not None:
+        yield from (line.text for line in violation_lines(example.results.violation))
+    if example.results is not None and example.story is not None:
+        yield from story_text(example.story, example.results.record.started_at)
+    yield example.first_command + (" # before shrinking" if example.is_shrunk else "")
+    if example.report is not None:
+        yield f"Report: {example.report}"

@@ -1,4 +1,4 @@
-"""A campaign as Markdown, for the summary of a job or a comment."""
+"""Renders a campaign as Markdown, for a CI job summary or a comment."""
 
 import re
 from collections.abc import Sequence
@@ -12,12 +12,12 @@ from ..tracking.triage import Triage
 from .terminal import absence, counted_name, faults, listed_causes, mark, repeated, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
-"""Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
+"""Mentions, issue numbers, URLs and emojis. GitHub expands them even after a backslash, but not in a code span."""
 MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
 
 
 def markdown(name: str, triage: Triage) -> str:
-    """The table, and each cause with the command that shows it."""
+    """Return the summary table, and each failure group with its reproduction command."""
     tally = triage.tally
     head, *rows = table(tally)
     alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
@@ -35,13 +35,13 @@ def markdown(name: str, triage: Triage) -> str:
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
     for cause in listed_causes(triage):
-        shown = cause.explanation
+        example = cause.explanation
         tests = f" (with {_cell(cause.options)})" if cause.options else ""
         title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
-        lines += ["", title, "", _cell(shown.sentence)]
+        lines += ["", title, "", _cell(example.sentence)]
         lines += ["", f"{repeated(cause)}."] if cause.repeats else []
         lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
-        lines += ["", f"    {printable(shown.first_command)}"]
+        lines += ["", f"    {printable(example.first_command)}"]
     for each in triage.absent:
         tests = f" (with {_cell(each.cause.options)})" if each.cause.options else ""
         evidence = _escaped(printable(" ".join(absence(each))))
@@ -54,10 +54,10 @@ def _row(cells: Sequence[str]) -> str:
 
 
 def _cell(text: str) -> str:
-    """Text that a user or a system has chosen, shortened if it is long."""
+    """Sanitize, truncate and escape text that comes from a user or a system."""
     return _escaped(sanitize_text(text))
 
 
 def _escaped(text: str) -> str:
-    """The text so that nothing in it is taken for Markdown."""
-    return re.sub(f"({LINKED})|{MARKUP}", lambda found: f"`{found[1]}`" if found[1] else f"\\{found[0]}", text)
+    """Escape Markdown syntax and GitHub autolinks."""
+    return re.sub(f"({LINKED})|{MARKUP}", lambda match: f"`{match[1]}`" if match[1] else f"\\{match[0]}", text)

@@ -33,9 +33,9 @@ VERDICTS: Final = {VALID: ("PASSED", "good"), INVALID: ("FAILED", "bad")}
 def overview(
     directory: Path, plan: CampaignPlan, triage: Triage, spent: str, origin: str, shrinking: Callable[[ResultRow], str]
 ) -> view.Overview:
-    """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it.
+    """Build the page content. `spent` is the formatted duration, and `origin` describes the code versions.
 
-    `shrinking` says for an example why shrinking ended early or did not begin.
+    `shrinking` returns the reason why an example was not fully shrunk.
     """
     tally, causes = triage.tally, listed_causes(triage)
     groups = [_group(directory, plan, triage, cause, shrinking(cause.explanation.row)) for cause in causes[:MOST]]
@@ -68,7 +68,7 @@ def overview(
 
 
 def redirect_to(directory: Path) -> str:
-    """A page beside the directory that leads to its page. Unlike a symbolic link, it survives in an archive."""
+    """Return an HTML redirect to store next to the directory. Unlike a symbolic link, it survives archiving."""
     target = quote(f"{directory.name}/{PAGE}")
     return (
         f'<!doctype html><meta charset="utf-8"><meta http-equiv="refresh" content="0; url={target}">\n'
@@ -83,11 +83,11 @@ def _without_causes(tally: Tally) -> str:
 def _group(
     directory: Path, plan: CampaignPlan, triage: Triage, cause: FailureGroup, unfinished: str
 ) -> view.FailureGroupRow:
-    shown, status = cause.explanation, triage.status(cause)
-    commands = [("Reproduce", shown.command)]
-    is_minimized = shown.is_shrunk and shown.needs is not None and not unfinished
-    if shown.report and cause.failed and not is_minimized and not plan.job_of(shown.row).alone:
-        run = shown.report.parent / (SHRUNK_DIR if shown.is_shrunk else "")
+    example, status = cause.explanation, triage.status(cause)
+    commands = [("Reproduce", example.command)]
+    is_minimized = example.is_shrunk and example.needs is not None and not unfinished
+    if example.report and cause.failed and not is_minimized and not plan.job_of(example.row).alone:
+        run = example.report.parent / (SHRUNK_DIR if example.is_shrunk else "")
         commands.append(("Shrink", replay_command(run, "shrink")))
     earlier, runs = triage.earlier.get(cause.symptom), triage.tally.runs_of(cause.tests)
     earlier_marks = earlier.status_history if earlier else {}
@@ -96,13 +96,13 @@ def _group(
         status=status,
         tone=tone_of(status),
         name=cause.name,
-        summary=shown.sentence,
+        summary=example.sentence,
         system=cause.system_name,
         options=cause.options,
         failures=cause.count,
         runs=runs,
         required_faults=needs(cause),
-        report=_report_url(directory, plan, shown.row),
+        report=_report_url(directory, plan, example.row),
         trend=trend(marks, triage.memory),
         details=[(label, text) for label, text in _details(plan, cause, unfinished) if text],
         commands=commands,
@@ -123,17 +123,17 @@ def _details(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> Iterat
 
 
 def _size(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> str:
-    """How far the example was shrunk, or why it was not. `unfinished` is the reason that shrinking itself gives."""
-    shown = cause.explanation
-    if shown.results is not None and shown.recorded_size is not None:
-        is_smaller = shown.results.size != shown.recorded_size
-        size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "Could not be shrunk further"
+    """Describe how far the example was shrunk, or why it was not. `unfinished` is the shrinker's own reason."""
+    example = cause.explanation
+    if example.results is not None and example.recorded_size is not None:
+        is_smaller = example.results.size != example.recorded_size
+        size = shrinkage(example.results.size, example.recorded_size) if is_smaller else "Could not be shrunk further"
         return f"{size}; then shrinking stopped, because {unfinished}" if unfinished else size
-    if plan.job_of(shown.row).alone:
+    if plan.job_of(example.row).alone:
         return "Not shrunk, because a real-time run is not deterministic"
-    if shown.report is None:
+    if example.report is None:
         return "Not shrunk, because no run was saved"
-    if shown.results is None:
+    if example.results is None:
         return "Not shrunk, because a rerun did not reproduce the failure"
     return f"Not shrunk, because {unfinished}" if unfinished else "Not shrunk"
 

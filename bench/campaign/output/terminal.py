@@ -23,14 +23,14 @@ from ..tracking.triage import Triage, UnseenFailure
 from .totals_table import totals_table
 
 MOST: Final = 20
-"""How many causes the terminal shows; the page has them all."""
+"""The maximum number of failure groups in the terminal. The HTML report lists more."""
 NO_FAILOVER: Final = (
     "no failover was tested, although faults hit the leader: try more seeds, and check that the system can fail over"
 )
 
 
 def counted(tally: Tally) -> str:
-    """How many tests there were of each grade."""
+    """Format the number of runs with each verdict."""
     return _counted(tally.grades) or "no run has finished yet"
 
 
@@ -44,7 +44,7 @@ def _by_verdict(grades: Counter[str]) -> Counter[str]:
 
 
 def progress(tally: Tally, done: int, size: int | None, seconds: float, left: float | None) -> str:
-    """How far it is, after so many seconds in which `done` tests were over. `left` is what remains of its time."""
+    """Format the progress line. This session finished `done` runs in `seconds`, and has `left` seconds remaining."""
     rate = done / seconds if seconds > 0 else 0.0
     if left is None and size is not None and rate:
         left = (size - tally.count) / rate
@@ -56,12 +56,12 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
 
 
 def repeating_progress(done: int, size: int, seconds: float, left: float | None) -> str:
-    """The progress of the repeats of examples."""
+    """Format the progress line for reruns."""
     return f"rerunning earlier failures, {done:,} of {size:,} runs done{_clock(seconds, left)}"
 
 
 def keeping_progress(done: int, size: int, seconds: float, left: float | None, *, shrinks: bool) -> str:
-    """The progress of the runs that are repeated after the tests."""
+    """Format the progress line for saving and shrinking examples."""
     work = "shrinking and saving" if shrinks else "saving"
     return f"all runs finished; {work} examples, {done} of {size} done{_clock(seconds, left)}"
 
@@ -74,7 +74,7 @@ def time_spent(seconds: float, keeping: float, *, shrinks: bool = True) -> str:
 
 
 def length(seconds: float) -> str:
-    """A length of time in words, as exact as it matters: `4 min`."""
+    """Format a rounded duration, such as `4 min`."""
     for size, name in ((3600, "h"), (60, "min")):
         if seconds >= 2 * size:
             return f"{seconds / size:.0f} {name}"
@@ -82,13 +82,13 @@ def length(seconds: float) -> str:
 
 
 def cause_lines(group: SignatureBucket) -> list[Line]:
-    """A symptom, the moment it is seen for the first time. Inconclusive runs are only counted."""
+    """Announce the first occurrence of a failure signature. Inconclusive runs are not announced."""
     if group.is_inconclusive:
         return []
     row = group.examples[0]
     is_repeat = isinstance(row, RerunRow)
-    said = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
-    mark = next((word for word, is_so in said if is_so), "found")
+    labels = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
+    mark = next((word for word, applies in labels if applies), "found")
     seed = f"seed {row.seed}, rerun" if is_repeat else f"seed {row.seed}"
     text = (
         f"{mark}: {verdict_label(row.grade)} {sanitize_text(group.system_name)}: "
@@ -98,7 +98,7 @@ def cause_lines(group: SignatureBucket) -> list[Line]:
 
 
 def table(tally: Tally) -> list[tuple[str, ...]]:
-    """The kinds of tests with how often they came to what; the first row has the names of the columns."""
+    """Return a header row, followed by the verdict counts of each configuration."""
     rows = [(*tally.headings, *tally.columns)]
     for kind, grades in sorted(tally.kinds.items()):
         names = (name or "-" for name in kind._replace(system=tally.name_of(kind.system))[: len(tally.headings)])
@@ -108,23 +108,23 @@ def table(tally: Tally) -> list[tuple[str, ...]]:
 
 
 def summary(triage: Triage) -> Iterator[Line]:
-    """The whole campaign: the table, then the causes of failures with the command that shows each."""
+    """Yield the verbose summary: the table, the totals, and each failure group with its reproduction command."""
     tally = triage.tally
     rows = table(tally)
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for place, row in enumerate(rows):
+    for index, row in enumerate(rows):
         cells = (
             sanitize_text(cell).ljust(width) if column < len(tally.headings) else cell.rjust(width)
             for column, (cell, width) in enumerate(zip(row, widths, strict=True))
         )
-        yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
+        yield Line("  ".join(cells).rstrip(), "dim" if index == 0 else "plain")
     yield Line("")
     yield from totals(tally, verbose=True)
     yield from _causes(triage, _cause)
 
 
 def digest(triage: Triage) -> Iterator[Line]:
-    """The default summary: what was tested, the warnings, and each failure group with the command that opens it."""
+    """Yield the default summary: totals, warnings, and each failure group with the command that opens it."""
     tally = triage.tally
     yield from totals_table(tally)
     for system in sorted({kind.system for kind in tally.kinds}):
@@ -176,7 +176,7 @@ def _causes(triage: Triage, lines_of: Callable[[FailureGroup, str], Iterator[Lin
 
 
 def tested_sentence(tested: RunCounts) -> str:
-    """The sum of what the runs of one system have tested."""
+    """Format the summed run counters of one system."""
     phrase = tested.phrase + (f"; faults with an effect: {tested.families}" if tested.episodes else "")
     return f"{NO_FAILOVER}; {phrase}" if tested.failover_missed else phrase
 
@@ -216,7 +216,7 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
 
 
 def excuse_lines(tally: Tally) -> Iterator[Line]:
-    """The failures that were excused. Even `-q` prints them."""
+    """Yield the ignored failures. Even `-q` prints them."""
     for (system, _), (seed, text) in sorted(tally.excuses.items()):
         yield Line(f"{sanitize_text(tally.name_of(system))}, seed {seed}: {text}", "unsure", verdict=True)
 
@@ -232,24 +232,24 @@ def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
 
 
 def mark(triage: Triage, cause: FailureGroup) -> str:
-    """The label beside a cause's name, such as `new`. Without an earlier campaign, only known causes have one."""
+    """Return a group's status label, such as `new`. In a campaign's first run, only known groups have one."""
     if cause.known or (triage.previous and cause.failed):
         return status_name(triage.status(cause))
     return "" if not triage.previous else "new" if cause.new else "still there"
 
 
 def is_tolerated(triage: Triage, cause: FailureGroup) -> bool:
-    """Whether these are inconclusive runs, of which the campaign has few enough."""
+    """Return whether the group consists of inconclusive runs within the campaign's limit."""
     return cause.is_inconclusive and not (cause.known or triage.caveat)
 
 
 def counted_name(cause: FailureGroup) -> str:
-    """Such as `3 × raft: stale read`. A cause that only repeats have shown has no number."""
+    """Return a title such as `3 × raft: stale read`. A group seen only in reruns has no count."""
     return f"{cause.count:,} × {cause.full_name}" if cause.count else cause.full_name
 
 
 def repeated(cause: FailureGroup) -> str:
-    """The repeats that have shown the cause; "" if none has."""
+    """Describe how many reruns reproduced the failure. Return "" if none did."""
     return f"{number_of(cause.repeats, 'rerun')} of earlier examples reproduced it" if cause.repeats else ""
 
 
@@ -266,7 +266,7 @@ def fault_list(needed: tuple[str, ...] | None) -> str:
 
 
 def faults(cause: FailureGroup) -> tuple[str, str] | None:
-    """A label and the faults that a failure needs, or else those that all its runs had. None if there are no such."""
+    """Return a label and the required faults, or else the faults common to all the group's runs, or else None."""
     if needs(cause):
         return "Required faults", needs(cause)
     if not cause.failed or not cause.families:
@@ -276,7 +276,7 @@ def faults(cause: FailureGroup) -> tuple[str, str] | None:
 
 
 def absence(absent: UnseenFailure) -> Iterator[str]:
-    """The evidence that a remembered cause is gone, or why there is too little."""
+    """Explain why a tracked failure that did not recur is resolved or still open."""
     cause = absent.cause
     failures, runs = cause.frequency
     yield f"Seen in {failures:,} of {number_of(runs, 'run')}, most recently in campaign {cause.last_seen}."
@@ -311,20 +311,20 @@ def _repeated_examples(rows: Sequence[RerunRow]) -> Iterator[str]:
 
 def _brief_cause(cause: FailureGroup, label: str) -> Iterator[Line]:
     """Yield a line such as `new  3 × paxos: lost write (bug lazy-disk); required faults: kill`, and a command."""
-    shown = cause.explanation
+    example = cause.explanation
     prefix = f"{label}  " if label else ""
     indent = " " * max(2, len(prefix))
     text = sanitize_text(counted_name(cause), 400)
     if cause.options:
         text += f" ({sanitize_text(cause.options)})"
-    if shown.needs is not None:
+    if example.needs is not None:
         text += f"; required faults: {needs(cause)}"
-    yield Line(prefix + text, "dim" if cause.known else TONES.get(shown.row.grade, "unsure"))
-    if not cause.failed or shown.report is None:
-        yield Line(f"{indent}seed {shown.row.seed}: {sanitize_text(shown.sentence, 1_000)}")
-    if shown.place:
-        yield Line(f"{indent}location: {sanitize_text(shown.place, 1_000)}")
-    command = shown.command if shown.report is None else replay_command(shown.report.parent, "show")
+    yield Line(prefix + text, "dim" if cause.known else TONES.get(example.row.grade, "unsure"))
+    if not cause.failed or example.report is None:
+        yield Line(f"{indent}seed {example.row.seed}: {sanitize_text(example.sentence, 1_000)}")
+    if example.place:
+        yield Line(f"{indent}location: {sanitize_text(example.place, 1_000)}")
+    command = example.command if example.report is None else replay_command(example.report.parent, "show")
     yield Line(indent + command, "command")
 
 

@@ -1,1 +1,1 @@
-"""Hands the causes on from night to night, and decides when one is gone."""
+"""Tracks failure groups across campaign runs, and decides when one is resolved."""

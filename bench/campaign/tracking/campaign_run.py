@@ -1,4 +1,4 @@
-"""One campaign among those of its name: counts its tests and repeats, beside the causes that it was handed."""
+"""The state of one campaign run: its results, its reruns, and the failure groups inherited from earlier runs."""
 
 from collections import defaultdict
 from pathlib import Path
@@ -13,7 +13,7 @@ from .tracker import watches
 
 
 class CampaignRun:
-    """The campaign in a directory, which comes after those in the memory `before`. It keeps `keep` examples."""
+    """`before` is the failure database of the earlier campaign runs. `keep` is the example count per signature."""
 
     def __init__(self, directory: Path, about: CampaignMetadata, before: FailureDatabase, keep: int = 1) -> None:
         self.directory, self.about, self.plan, self.before = directory, about, about.plan, before
@@ -23,11 +23,11 @@ class CampaignRun:
         self.tally = Tally(keep, self if before.nights else None, about.known, self.plan.variants, about.names)
 
     def __contains__(self, key: object) -> bool:
-        """Whether it is a key of a cause that earlier campaigns have seen, and that is not gone."""
+        """Return whether the signature key belongs to an unresolved group from an earlier campaign run."""
         return any(key in watch.keys and watch.cause.status != "gone" for watch in self.watches)
 
     def add(self, row: ResultRow) -> SignatureBucket | None:
-        """Count a test or a repeat. Returns its group, if it is the first in it."""
+        """Count a run or rerun. Return its bucket if the row created it."""
         self.started = self.started or row.started
         if not isinstance(row, RerunRow):
             return self.tally.add(row)
@@ -39,21 +39,21 @@ class CampaignRun:
         return self.tally.add_repeat(row)
 
     def read(self) -> "CampaignRun":
-        """Count all that is stored in its directory. Raises RunDirectoryError if that cannot be read."""
+        """Count all stored rows. Raises RunDirectoryError if they cannot be read."""
         for rows in (read_repeats(self.directory), read_rows(self.directory)):
             for row in rows:
                 self.add(row)
         return self
 
     def outcomes(self) -> defaultdict[int, list[Outcome]]:
-        """The stored runs of each test, by its place in the plan."""
-        found: defaultdict[int, list[Outcome]] = defaultdict(list)
+        """Return the stored outcomes, by the test's index in the plan."""
+        by_test: defaultdict[int, list[Outcome]] = defaultdict(list)
         in_real_time = [job.alone for job in self.plan.tests]
         for row in read_rows(self.directory):
-            place = row.number % len(self.plan.tests)
+            index = row.number % len(self.plan.tests)
             symptom = None if row.passed else FailureSignature.of(row)
-            found[place].append(Outcome(None if in_real_time[place] else row.seed, row.operations, symptom))
-        return found
+            by_test[index].append(Outcome(None if in_real_time[index] else row.seed, row.operations, symptom))
+        return by_test
 
     @property
     def next_seed(self) -> int:

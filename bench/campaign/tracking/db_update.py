@@ -1,4 +1,4 @@
-"""Updates the remembered causes with the runs of a campaign."""
+"""Updates the failure database with the results of a campaign run."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
@@ -17,7 +17,7 @@ from .tracker import FailureTracker, as_rarest, setting_of, stored_test
 
 
 class Remembering:
-    """A campaign that has ended, with the `causes` that it has seen."""
+    """Computes the database entries after a finished campaign run, whose failure groups are `causes`."""
 
     def __init__(self, night: CampaignRun, causes: Sequence[FailureGroup]) -> None:
         self._night, self._causes = night, causes
@@ -25,16 +25,16 @@ class Remembering:
         self._recent = {each.directory for each in night.before.nights[1 - RETAINED_CAMPAIGNS :]}
 
     def earlier(self, cause: FailureGroup) -> list[FailureTracker]:
-        """The remembered causes that have come again as this one, open ones first."""
-        found = (watch for watch in self._night.watches if _is_seen(watch, cause))
-        return sorted(found, key=lambda watch: not watch.cause.is_open)
+        """Return the trackers of the stored groups that match this one, open groups first."""
+        matching = (tracker for tracker in self._night.watches if _is_seen(tracker, cause))
+        return sorted(matching, key=lambda tracker: not tracker.cause.is_open)
 
     def seen(self, cause: FailureGroup) -> TrackedFailure:
-        """A cause of this campaign."""
+        """Build the entry for a group that this campaign run has seen."""
         watches = self.earlier(cause)
         status = "back" if watches and cause.status == "new" else cause.status
-        marks = {name: mark for watch in reversed(watches) for name, mark in watch.cause.status_history.items()}
-        examples, repeats, place = self._examples(cause, watches)
+        history = {name: mark for watch in reversed(watches) for name, mark in watch.cause.status_history.items()}
+        examples, repeats, test_index = self._examples(cause, watches)
         return TrackedFailure(
             system=cause.system,
             system_name=cause.system_name,
@@ -42,51 +42,51 @@ class Remembering:
             options=cause.options,
             failed=cause.failed,
             examples=examples,
-            samples=tuple(self._samples(cause, watches, place)),
+            samples=tuple(self._samples(cause, watches, test_index)),
             repeats=repeats,
             last_seen=self._name,
             status_history=self._with_mark(
-                marks, StatusEntry(status, cause.count, cause.repeats, self._night.tally.runs_of(cause.tests))
+                history, StatusEntry(status, cause.count, cause.repeats, self._night.tally.runs_of(cause.tests))
             ),
         )
 
     def absent(self) -> Iterator[tuple[FailureTracker, TrackedFailure]]:
-        """The remembered failures that this campaign has not seen.
+        """Yield the stored failures that did not recur, with updated entries.
 
-        A cause that is gone or not tested is forgotten when no recent campaign has looked for it.
+        A resolved or untested group is dropped once no retained campaign run has tested for it.
         """
-        for watch in self._night.watches:
-            cause = watch.cause
-            if not cause.failed or any(_is_seen(watch, each) for each in self._causes):
+        for tracker in self._night.watches:
+            cause = tracker.cause
+            if not cause.failed or any(_is_seen(tracker, each) for each in self._causes):
                 continue
             if cause.is_open:
-                cause = self._with_passes(watch) if watch.places else cause
-                status = _status(watch, cause)
+                cause = self._with_passes(tracker) if tracker.places else cause
+                status = _status(tracker, cause)
                 cause = replace(cause, status_history=self._with_mark(cause.status_history, StatusEntry(status)))
             if any(
                 name in {*self._recent, self._name} and mark.status != "not tested"
                 for name, mark in cause.status_history.items()
             ):
-                yield watch, cause
+                yield tracker, cause
 
     @cached_property
     def _outcomes(self) -> Mapping[int, Sequence[Outcome]]:
         return self._night.outcomes()
 
-    def _runs(self, places: Sequence[int]) -> list[Outcome]:
-        return [outcome for place in places for outcome in self._outcomes[place]]
+    def _runs(self, test_indices: Sequence[int]) -> list[Outcome]:
+        return [outcome for index in test_indices for outcome in self._outcomes[index]]
 
-    def _with_passes(self, watch: FailureTracker) -> TrackedFailure:
-        """The runs of a test count for one sample only."""
-        cause, samples, used = watch.with_repeats(), [], set[int]()
-        looked = cause.passes_since_seen
+    def _with_passes(self, tracker: FailureTracker) -> TrackedFailure:
+        """Add the passing runs to the group's samples. Each test contributes to at most one sample."""
+        cause, samples, used = tracker.with_repeats(), [], set[int]()
+        total_passes = cause.passes_since_seen
         for sample in cause.samples:
-            places = [place for place in watch.looking(sample) if place not in used]
-            used.update(places)
-            added, passes = with_passes(sample, self._runs(places))
-            samples.append(added)
-            looked += passes
-        return replace(cause, samples=tuple(samples), passes_since_seen=looked)
+            indices = [index for index in tracker.looking(sample) if index not in used]
+            used.update(indices)
+            updated, passes = with_passes(sample, self._runs(indices))
+            samples.append(updated)
+            total_passes += passes
+        return replace(cause, samples=tuple(samples), passes_since_seen=total_passes)
 
     def _with_mark(self, marks: Mapping[str, StatusEntry], mark: StatusEntry) -> dict[str, StatusEntry]:
         return {name: each for name, each in marks.items() if name in self._recent} | {self._name: mark}
@@ -94,26 +94,27 @@ class Remembering:
     def _examples(
         self, cause: FailureGroup, watches: Sequence[FailureTracker]
     ) -> tuple[tuple[Example, ...], RerunCounts, int]:
-        """The examples, the measurement of the first, and the place of its test.
+        """Return the examples, and the rerun counts and test index of the first one.
 
-        The first is the one whose plan fails most often. An old example stays if its symptom was not seen today.
+        The example whose fault schedule fails most often comes first. An old example stays if its signature did not
+        recur.
         """
         counts = [measured(self._night, row, cause) for row in cause.examples]
         best = max(range(len(counts)), key=lambda each: (counts[each][0] / (counts[each][1] or 1), counts[each][1]))
         rows = cause.examples
         rows.insert(0, rows.pop(best))
         examples = [self._example(row) for row in rows]
-        today = {key for symptom, _ in self._night.tally.groups for key in symptom.keys}
-        for watch in watches:
-            if watch.cause.is_open and cause is next(each for each in self._causes if _is_seen(watch, each)):
-                unseen = (each for each in watch.cause.examples if today.isdisjoint(watch.keys_of(each)))
-                examples += [each for each in unseen if not watch.fails_again(each)]
+        seen_keys = {key for symptom, _ in self._night.tally.groups for key in symptom.keys}
+        for tracker in watches:
+            if tracker.cause.is_open and cause is next(each for each in self._causes if _is_seen(tracker, each)):
+                unseen = (each for each in tracker.cause.examples if seen_keys.isdisjoint(tracker.keys_of(each)))
+                examples += [each for each in unseen if not tracker.fails_again(each)]
         failures, runs = counts[best]
         return tuple(examples), RerunCounts(failures=failures, runs=runs), rows[0].number % len(self._night.plan.tests)
 
     def _example(self, row: ResultRow) -> Example:
-        night = self._night
-        where = place_of(night.directory, night.plan, row)
+        campaign = self._night
+        directory = place_of(campaign.directory, campaign.plan, row)
         return Example(
             cause=row.cause,
             place=row.place,
@@ -123,26 +124,26 @@ class Remembering:
             failed_at=row.failed_at,
             name=row.name,
             sentence=row.sentence,
-            test=stored_test(with_plan(night.plan.job_of(row).test)),
-            directory=f"{self._name}/{where.name}" if where.is_dir() else "",
+            test=stored_test(with_plan(campaign.plan.job_of(row).test)),
+            directory=f"{self._name}/{directory.name}" if directory.is_dir() else "",
         )
 
     def _samples(self, cause: FailureGroup, watches: Sequence[FailureTracker], first: int) -> Iterator[Sample]:
-        """A sample for each test that has had the cause, beginning with the test at the place `first`."""
+        """Yield a sample for each test that has had this failure, starting with the test at index `first`."""
         tests = [job.test for job in self._night.plan.tests]
         symptoms = {part.group.symptom for part in cause.parts}
         samples: dict[object, Sample] = {}
-        for place in sorted((each for each, count in cause.tests.items() if count), key=lambda each: each != first):
-            samples.setdefault(setting_of(tests[place]), Sample(test=stored_test(tests[place])))
+        for index in sorted((each for each, count in cause.tests.items() if count), key=lambda each: each != first):
+            samples.setdefault(setting_of(tests[index]), Sample(test=stored_test(tests[index])))
         samples |= dict(self._inherited(cause, watches))
         for setting, sample in (samples or {setting_of(tests[first]): Sample(test=stored_test(tests[first]))}).items():
-            places = [place for place, test in enumerate(tests) if setting_of(test) == setting]
-            yield with_failures(sample, self._runs(places), symptoms)
+            indices = [index for index, test in enumerate(tests) if setting_of(test) == setting]
+            yield with_failures(sample, self._runs(indices), symptoms)
 
     def _inherited(self, cause: FailureGroup, watches: Sequence[FailureTracker]) -> Iterator[tuple[object, Sample]]:
-        """The samples of the earlier cause, by their settings, if its examples show that it is the same bug.
+        """Yield the stored group's samples with their settings, if a rerun reproduced its failure.
 
-        If only the tests have seen it, one bug may be fixed, and a rarer one may have the same symptom.
+        If only new tests had the failure, the old bug may be fixed, and a rarer one may have the same signature.
         """
         for watch in watches[:1]:
             if watch.is_reproduced:

@@ -1,6 +1,6 @@
-"""The causes that a campaign hands on to the next one of its name. They are stored in its `causes.json`.
+"""The failure database (`causes.json`), which each campaign run passes to the next one with the same name.
 
-Tests are held as plain data here, so that the file can be read without the code of any system.
+Tests are stored as plain data, so that the file can be read without loading any system.
 """
 
 import hashlib
@@ -22,10 +22,10 @@ from ..grouping.statuses import FAILING, STATUSES, Status
 CAUSES: Final = "causes.json"
 FORMAT: Final = 1
 RETAINED_CAMPAIGNS: Final = 30
-"""The number of campaigns of one name that are kept whole, and whose history is remembered."""
+"""The number of runs per campaign name whose files and status history are retained."""
 
 Seeds: TypeAlias = tuple[tuple[int, int], ...]
-"""Ranges of seeds, each with its first seed and the one after its last."""
+"""Half-open seed ranges, as (start, stop) pairs."""
 
 
 class NewerFormatError(RunDirectoryError):
@@ -33,7 +33,7 @@ class NewerFormatError(RunDirectoryError):
 
 
 class Example(msgspec.Struct, frozen=True, kw_only=True):
-    """A run with the cause. The first four fields are as in its row; `directory` is relative to `runs/`, or ""."""
+    """An example run of a group. The first four fields come from its row. `directory` is relative to `runs/`, or ""."""
 
     cause: str
     place: str = ""
@@ -49,14 +49,14 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def key(self) -> str:
-        """The name by which a repeat refers to the example."""
+        """The identifier that `RerunRow.of` refers to."""
         return hashlib.blake2b(as_json((self.cause, self.test)), digest_size=6).hexdigest()
 
 
 class Sample(msgspec.Struct, frozen=True, kw_only=True):
-    """The runs of one test: `runs` with their `operations` while the cause was there, and `passes` since then.
+    """One test's counts: `failures`, `runs` and `operations` until the failure was last seen, and `passes` since.
 
-    A simulated run counts once, however many campaigns have run its seed.
+    A simulated seed counts once, even if several campaign runs have used it.
     """
 
     test: dict[str, Any]
@@ -69,9 +69,13 @@ class Sample(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
-    """The first example with other seeds. While the cause was there, its plan had `failures` in `runs`.
+    """The results of rerunning a group's first example with other seeds.
 
-    Since then `tried` further seeds have run. Its plan has `passes` among them, and its test `test_passes`.
+    Attributes:
+        failures: How often its fault schedule failed, out of `runs`, when the failure was last seen.
+        tried: The number of seeds tried since then.
+        passes: The passes among them that used the example's fault schedule.
+        test_passes: The passes among them that used a current test instead.
     """
 
     failures: int = 0
@@ -82,9 +86,9 @@ class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StatusEntry(msgspec.Struct, frozen=True):
-    """A cause in one campaign: the number of `tests` and of `repeats` that had it.
+    """A group's status in one campaign run. `tests` and `repeats` count its failed runs and reruns.
 
-    `runs` counts all runs of the tests that had it. Releases up to 0.7 did not store it.
+    `runs` counts all runs of the affected tests. Releases up to 0.7 did not store it.
     """
 
     status: Status
@@ -136,12 +140,12 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def frequency(self) -> tuple[int, int]:
-        """In how many runs of its tests it was seen, and of how many."""
+        """The failures and the runs, summed over all samples."""
         return sum(each.failures for each in self.samples), sum(each.runs for each in self.samples)
 
 
 class Summary(msgspec.Struct, frozen=True, kw_only=True):
-    """One campaign in the words of its last line. It `started` so many seconds after 1970; 0 if no test has ended."""
+    """The summary line of one campaign run. `started` is in Unix time, or 0 if no run finished."""
 
     directory: str
     started: float
@@ -151,7 +155,7 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of the file. `nights` are the campaigns so far, the newest last."""
+    """The content of `causes.json`. `nights` lists the campaign runs, oldest first."""
 
     format: int = FORMAT
     name: str = ""
@@ -161,13 +165,13 @@ class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def counts(self) -> Counter[Status]:
-        """The number of causes with each status in the newest campaign."""
+        """The number of failure groups with each status in the latest campaign run."""
         newest = self.nights[-1].directory if self.nights else ""
         return Counter(cause.status for cause in self.causes if newest in cause.status_history)
 
     @property
     def is_failing(self) -> bool:
-        """Whether a cause makes the newest campaign fail."""
+        """Whether any group fails the latest campaign run."""
         return any(status in FAILING for status in self.counts)
 
 
@@ -176,28 +180,28 @@ class _Format(msgspec.Struct):
 
 
 def read_memory(directory: Path) -> FailureDatabase | None:
-    """The memory after a campaign; None if it has written none. Raises RunDirectoryError if it cannot be read."""
+    """Read a campaign run's database, or return None if it has none. Raises RunDirectoryError if it is unreadable."""
     path = directory / CAUSES
     try:
         stored = path.read_bytes()
         if msgspec.json.decode(stored, type=_Format).format > FORMAT:
             raise NewerFormatError(f"{path}: written by a newer version of Splitbrain: upgrade, or use another --name")
-        memory = msgspec.json.decode(stored, type=FailureDatabase)
+        database = msgspec.json.decode(stored, type=FailureDatabase)
     except FileNotFoundError:
         return None
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except (msgspec.DecodeError, UnicodeError) as error:
         raise RunDirectoryError(f"{path}: not a valid campaign history: {error}") from None
-    if not memory.nights or not all(
-        cause.examples and cause.samples and cause.status_history for cause in memory.causes
+    if not database.nights or not all(
+        cause.examples and cause.samples and cause.status_history for cause in database.causes
     ):
         raise RunDirectoryError(f"{path}: not a valid campaign history: it contains an empty list")
-    return memory
+    return database
 
 
 def as_text(memory: FailureDatabase) -> str:
-    """The file. Its order is that of the memory, because the order of `marks` has a meaning."""
+    """Encode the database as JSON. Keys are not sorted, because `status_history` is chronological."""
     return msgspec.json.format(msgspec.json.encode(memory), indent=1).decode() + "\n"
 
 
@@ -213,10 +217,10 @@ def headline(counts: Counter[Status]) -> str:
 
 
 def tone_of(status: Status) -> Tone:
-    """The colour of a cause with this status."""
+    """Return the display colour of a status."""
     return "bad" if status in FAILING else "good" if status == "gone" else "dim" if status == "known" else "unsure"
 
 
 def in_order(causes: Iterable[TrackedFailure]) -> list[TrackedFailure]:
-    """The causes by their status, new ones first."""
+    """Sort the groups by status, new ones first."""
     return sorted(causes, key=lambda cause: STATUSES.index(cause.status))

@@ -1,10 +1,10 @@
-"""Plans the runs that a campaign adds to its tests, to learn whether a cause is still there.
+"""Plans the reruns that show whether a tracked failure still occurs.
 
-before the tests    The examples of the remembered causes. If they pass, the plan of the first one with other seeds.
-after the tests     For each cause that was seen, the plan of its example with other seeds. This measures how often
-                    the plan fails, and so how many passes will show a fix.
+- Before the tests: rerun the stored examples. If they pass, try the first one's fault schedule with other seeds.
+- After the tests: try each observed failure's fault schedule with other seeds. Its failure rate determines how many
+  passes will confirm a fix.
 
-Repeats come in rounds. Each round depends only on the rows before it, so a resumed campaign goes on where it ended.
+Reruns come in rounds. Each round depends only on earlier rows, so a resumed campaign continues where it stopped.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -29,17 +29,17 @@ from .resolution import is_gone
 from .tracker import FailureTracker
 
 FIRST_SEED: Final = 1_000_000
-"""The other seeds begin here, far from those of the tests."""
+"""The first rerun seed, far from the seeds of the planned tests."""
 ROUND: Final = 8
-"""The number of other seeds in a first round. Each later round has as many as all before it."""
+"""The number of seeds in the first round. Each later round doubles the total."""
 MOST: Final = 32
-"""The number of other seeds that a cause may get in one campaign, unless the campaign has more tests than that."""
+"""The seed limit per group and campaign run. A plan with more runs raises the limit to its size."""
 MEASURED: Final = 3
-"""A measurement ends after the round with so many failures, or when it has as many runs as a tenth of the tests."""
+"""A measurement stops after the round that reaches this many failures, or a tenth of the campaign's run count."""
 
 
 class _Wanted(NamedTuple):
-    """A repeat to be run. `place` is that of the test of the plan whose limits it gets."""
+    """A pending rerun. `place` is the index of the planned test whose limits it uses."""
 
     of: str
     repeats: Repeated
@@ -48,7 +48,7 @@ class _Wanted(NamedTuple):
 
 
 class RepeatJobs:
-    """Gives the jobs of one round after the other. A round is empty if nothing is left to do."""
+    """Produces rerun jobs, one round per call. An empty round means that the phase is complete."""
 
     def __init__(self, night: CampaignRun) -> None:
         self._night = night
@@ -57,26 +57,26 @@ class RepeatJobs:
         self._turns = count(min((row.number // tests for row in night.repeats), default=0) - 1, -1)
 
     def examples(self) -> list[Job]:
-        """The examples of the open causes, and one simulated example of each cause that is gone."""
+        """Return jobs for the examples of open groups, and for each resolved group's first example if simulated."""
         return self._jobs(each for watch in self._watched() for each in _examples(watch))
 
     def other_seeds(self) -> list[Job]:
-        """The next round for the open causes whose examples have not failed."""
+        """Return the next round for the open groups that no rerun has reproduced."""
         watches = (watch for watch in self._watched() if watch.cause.is_open and not watch.is_reproduced)
         return self._jobs(each for watch in watches for each in _other_seeds(watch))
 
     def measurements(self) -> list[Job]:
-        """The next round for the causes that this campaign has seen."""
+        """Return the next round of failure rate measurements for the groups of this campaign run."""
         causes = (cause for cause in causes_of(self._night.tally, lambda _: None) if cause.failed)
         return self._jobs(each for cause in causes for each in _measurement(self._night, cause))
 
     def repeat(self, row: ResultRow) -> RerunRow:
-        """The row of one of these jobs, with what it has repeated."""
+        """Add the rerun's example, purpose and test to a job's result."""
         wanted = self._begun.pop(row.number)
         return RerunRow(**asdict(row), of=wanted.of, repeats=wanted.repeats, test=wanted.test)
 
     def second(self, row: RerunRow) -> RerunRow:
-        """A repeat that has failed in another way than its run, with a number of its own."""
+        """Assign a new job number to a rerun that failed differently from the original run."""
         tests = len(self._night.plan.tests)
         return replace(row, number=next(self._turns) * tests + row.number % tests, repeats="second")
 
@@ -84,7 +84,7 @@ class RepeatJobs:
         return (watch for watch in self._night.watches if watch.places and watch.cause.failed)
 
     def _jobs(self, wanted: Iterable[_Wanted]) -> list[Job]:
-        """Their numbers are negative, and leave the same remainder as those of the test at their place."""
+        """Create jobs with negative numbers. As for planned jobs, `number % len(tests)` is the test's index."""
         tests, jobs = self._night.plan.tests, []
         for each in wanted:
             number = next(self._turns) * len(tests) + each.place
@@ -95,14 +95,14 @@ class RepeatJobs:
 
 
 def measured(night: CampaignRun, example: ResultRow, cause: FailureGroup) -> tuple[int, int]:
-    """How often the plan of an example has shown the cause with other seeds, and in how many runs."""
+    """Return the failure count and the run count of an example's fault schedule with other seeds."""
     rows = [row for row in night.repeats if row.repeats == "measure" and row.of == str(example.number)]
     names = {part.group.name for part in cause.parts}
     return sum(row.name in names for row in rows if row.found_by), len(rows)
 
 
 def with_plan(test: Test) -> Test:
-    """The test with the plan that its seed draws today; the test itself if none can be drawn."""
+    """Pin the fault schedule that the test's seed generates. If generation fails, return the test unchanged."""
     with suppress(SplitbrainError):
         return replace(test, plan=plan_of(test))
     return test
@@ -113,43 +113,43 @@ def _examples(watch: FailureTracker) -> Iterator[_Wanted]:
     for example in watch.cause.examples[: None if watch.cause.is_open else 1]:
         test = watch.updated(example.test)
         if example.key not in done and test is not None and (watch.cause.is_open or not Job(test=test).alone):
-            drawn = replace(test, plan=None)  # A command line can name this test.
+            seeded = replace(test, plan=None)  # Preferred, because a command line can reproduce it.
             yield _Wanted(
-                example.key, "example", watch.nearest(example.test), drawn if with_plan(drawn) == test else test
+                example.key, "example", watch.nearest(example.test), seeded if with_plan(seeded) == test else test
             )
 
 
 def _other_seeds(watch: FailureTracker) -> Iterator[_Wanted]:
-    """In real time a run costs as much as a test, so there is one round, and only if no test looks for the cause."""
+    """Yield the next round. Real-time reruns are slow: they get one round, and only if no test covers the group."""
     cause, example = watch.with_repeats(), watch.cause.examples[0]
     done = cause.repeats.tried - watch.cause.repeats.tried
-    most = max(MOST, watch.about.plan.size or inf)  # Otherwise the time limits them.
-    if done >= most or (done >= ROUND and is_gone(cause)):
+    limit = max(MOST, watch.about.plan.size or inf)  # Otherwise the time limits them.
+    if done >= limit or (done >= ROUND and is_gone(cause)):
         return
-    place, test = watch.nearest(example.test), watch.updated(example.test)
-    today = watch.about.plan.tests[place]
-    seeds = [FIRST_SEED + cause.repeats.tried + each for each in range(int(min(max(ROUND - done, done), most - done)))]
+    index, test = watch.nearest(example.test), watch.updated(example.test)
+    current = watch.about.plan.tests[index]
+    seeds = [FIRST_SEED + cause.repeats.tried + each for each in range(int(min(max(ROUND - done, done), limit - done)))]
     if test is None or watch.is_stuck:
-        if not today.alone:
-            yield from (_Wanted(example.key, "test", place, _anew(today.test, seed, example.test)) for seed in seeds)
+        if not current.alone:
+            yield from (_Wanted(example.key, "test", index, _anew(current.test, seed, example.test)) for seed in seeds)
     elif not Job(test=test).alone or (done < ROUND and not watch.looking(cause.samples[0])):
         stored = with_plan(test)
-        yield from (_Wanted(example.key, "plan", place, replace(stored, seed=seed)) for seed in seeds)
+        yield from (_Wanted(example.key, "plan", index, replace(stored, seed=seed)) for seed in seeds)
 
 
 def _anew(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
-    """A test of today's plan in place of an example. It aims at all sites, because the example's may have moved."""
+    """Adapt a current test to replace an example. It targets all crash points, as the example's may have moved."""
     test = replace(test, seed=seed)
     stored_plan = example.get("plan", {})
     strategy = STRATEGIES[strategy_name(stored_plan)]
     return strategy.renewed(test, stored_plan) if strategy.applies(test) else test
 
 
-def _measurement(night: CampaignRun, cause: FailureGroup) -> Iterator[_Wanted]:
+def _measurement(campaign: CampaignRun, cause: FailureGroup) -> Iterator[_Wanted]:
     example = cause.examples[0]
-    job, (failures, runs) = night.plan.job_of(example), measured(night, example, cause)
-    if job.alone or (runs >= ROUND and (failures >= MEASURED or runs >= night.tally.count // 10)):
+    job, (failures, runs) = campaign.plan.job_of(example), measured(campaign, example, cause)
+    if job.alone or (runs >= ROUND and (failures >= MEASURED or runs >= campaign.tally.count // 10)):
         return
-    stored, place = with_plan(job.test), example.number % len(night.plan.tests)
+    stored, index = with_plan(job.test), example.number % len(campaign.plan.tests)
     for each in range(max(ROUND - runs, runs)):
-        yield _Wanted(str(example.number), "measure", place, replace(stored, seed=FIRST_SEED + runs + each))
+        yield _Wanted(str(example.number), "measure", index, replace(stored, seed=FIRST_SEED + runs + each))

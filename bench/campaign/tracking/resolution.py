@@ -1,4 +1,4 @@
-"""Adds up the runs that have looked for a cause, and decides whether so many passes show that it is gone."""
+"""Decides whether enough runs have passed for a failure group to count as resolved."""
 
 from bisect import bisect_left
 from collections.abc import Container, Sequence
@@ -11,11 +11,11 @@ from ..grouping.signature import FailureSignature
 from .failure_db import Sample, Seeds, TrackedFailure
 
 SIGNIFICANT: Final = 0.05
-"""A cause is gone if chance would hide it so seldom."""
+"""The p-value at or below which a group is resolved."""
 
 
 class Outcome(NamedTuple):
-    """One run of a test. It has no `symptom` if it has passed, and no `seed` if its seed does not repeat it."""
+    """One run of a test. `symptom` is None if it passed, and `seed` is None if the run is not deterministic."""
 
     seed: int | None
     operations: int
@@ -23,12 +23,12 @@ class Outcome(NamedTuple):
 
 
 def is_gone(cause: TrackedFailure) -> bool:
-    """Whether the passes since it was last seen would be unlikely if it were still there."""
+    """Return whether the passes since the last failure would be unlikely if the bug were still present."""
     return round(_chance(cause), 9) <= SIGNIFICANT
 
 
 def missing_passes(cause: TrackedFailure) -> int:
-    """The number of further passes after which it is gone, if they are those of the test that had it most often."""
+    """Return how many more passes of the test with the highest failure rate would resolve the group."""
     best = max(cause.samples, key=lambda each: each.failures / each.runs)
 
     def is_enough(more: int) -> bool:
@@ -43,17 +43,17 @@ def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
 
     It is 1 in 20 for 3 failures in 3 runs and 3 runs now, and also for 1 failure in 10 runs and 190 runs now.
     """
-    return prod((runs_before - drawn) / (runs_before + runs_now - drawn) for drawn in range(failures))
+    return prod((runs_before - index) / (runs_before + runs_now - index) for index in range(failures))
 
 
 def with_failures(sample: Sample, outcomes: Sequence[Outcome], symptoms: Container[FailureSignature]) -> Sample:
-    """The sample after a campaign that has seen the cause. So the passes before it were runs with the cause there."""
+    """Update a sample after the failure occurred. Earlier passes now count as runs with the bug present."""
     passes, seeds = round(sample.passes), _joined(*sample.seeds, *sample.passed_seeds)
     operations = sample.operations + passes * sample.operations // max(1, sample.runs)
     fresh = _fresh(outcomes, seeds)
     failures = max(
         1, sample.failures + sum(each.symptom in symptoms for each in fresh)
-    )  # A repeat may be the only one.
+    )  # The only failure may have been in a rerun.
     return Sample(
         test=sample.test,
         failures=failures,
@@ -64,9 +64,9 @@ def with_failures(sample: Sample, outcomes: Sequence[Outcome], symptoms: Contain
 
 
 def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, int]:
-    """The sample after a campaign that has not seen the cause, and the number of runs that were counted.
+    """Update a sample after a campaign run without the failure. Also return the number of new passes.
 
-    If the runs are much shorter than the earlier ones, they count for less.
+    Runs that average under half the operations of the earlier ones are weighted by their length.
     """
     passed = [each for each in _fresh(outcomes, sample.passed_seeds) if each.symptom is None]
     by_length = sum(each.operations for each in passed) * sample.runs / (sample.operations or 1)
@@ -76,10 +76,10 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
 
 
 def _chance(cause: TrackedFailure) -> float:
-    """Each test is weighed by itself, and so is the plan of the example if it has failed with other seeds.
+    """Return the product of the p-values of each test, and of the example's fault schedule with other seeds.
 
-    If it has not, its passes count as those of its test, or for less if it may fail less often than that: no
-    failure in n runs is taken as half a failure in n + 1.
+    If that schedule never failed with other seeds, its passes count for its test instead. They are discounted if it may
+    fail less often than the test: no failure in n runs is treated as half a failure in n + 1.
     """
     repeats, (first, *others) = cause.repeats, cause.samples
     weight = 0.0 if repeats.failures else min(1.0, first.runs / first.failures / 2 / (repeats.runs + 1))

@@ -1,4 +1,4 @@
-"""The campaigns of one name: finds what they remember, and removes the old ones."""
+"""Loads the failure database of earlier campaign runs, and deletes old campaign runs."""
 
 import shutil
 from collections.abc import Callable, Sequence
@@ -15,44 +15,44 @@ from .triage import triage_of
 
 
 def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) -> FailureDatabase:
-    """The memory after these campaigns, of which the newest is the last. Raises NewerFormatError.
+    """Return the failure database after these campaign runs, listed oldest first. Raises NewerFormatError.
 
-    A campaign that was killed, or that an earlier release has run, has no memory of its own. Its results are counted
-    again. Files that cannot be read are left out with a `note`.
+    A campaign run that was killed, or made by an early release, has no database, so its results are counted again.
+    Unreadable files are skipped and reported to `note`.
     """
-    memory, later = FailureDatabase(), list[Path]()
+    database, to_recount = FailureDatabase(), list[Path]()
     for directory in reversed(directories[-RETAINED_CAMPAIGNS:]):
         try:
             if stored := read_memory(directory):
-                memory = stored
+                database = stored
                 break
         except NewerFormatError:
             raise
         except SplitbrainError as error:
             note(f"{error}; rebuilding it from that campaign's results")
-        later.insert(0, directory)
-    for directory in later:
+        to_recount.insert(0, directory)
+    for directory in to_recount:
         try:
-            memory = triage_of(CampaignRun(directory, read_about(directory), memory).read()).memory
+            database = triage_of(CampaignRun(directory, read_about(directory), database).read()).memory
         except SplitbrainError as error:
             note(f"cannot load the failure groups of campaign {directory.name}: {error}")
-    return memory
+    return database
 
 
 def prune(runs: Path, memory: FailureDatabase) -> None:
-    """Remove the campaigns before the newest `RETAINED_CAMPAIGNS`, except for the examples of causes that are not gone.
+    """Delete all but the latest `RETAINED_CAMPAIGNS` campaign runs, preserving the examples of open groups.
 
-    Campaigns of releases that did not prune have no name in their files, and stay. So do files that others have added.
+    Campaign runs of releases without pruning have no stored name, and are preserved. So are files added by users.
     """
     wanted = {runs / each.directory for cause in memory.causes if cause.is_open for each in cause.examples}
     for directory in campaigns(runs, memory.name)[:-RETAINED_CAMPAIGNS]:
         if read_labels(directory).name != memory.name:
             continue
-        kept = {path.parent for path in directory.glob(f"*/{TEST}")}
-        for run in (*(kept - wanted), directory / HELD):
+        saved = {path.parent for path in directory.glob(f"*/{TEST}")}
+        for run in (*(saved - wanted), directory / HELD):
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
-            if kept.isdisjoint(wanted):
+            if saved.isdisjoint(wanted):
                 for name in (ROWS, REPEATS, PAGE, CAUSES, SITES, CAMPAIGN):
                     (directory / name).unlink(missing_ok=True)
                 directory.rmdir()

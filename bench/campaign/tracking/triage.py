@@ -1,4 +1,4 @@
-"""The outcome of a campaign as a list of things to fix."""
+"""Combines a campaign run's results with the failure database. All reports derive from the resulting `Triage`."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -22,7 +22,7 @@ from .failure_db import RETAINED_CAMPAIGNS, FailureDatabase, Summary, TrackedFai
 
 @dataclass(frozen=True)
 class UnseenFailure:
-    """An open cause of earlier campaigns that this one did not have, and today's `repeats` of its examples."""
+    """A previously open group that did not recur, with its reruns in this campaign run."""
 
     cause: TrackedFailure
     repeats: Sequence[RerunRow] = ()
@@ -34,10 +34,15 @@ class UnseenFailure:
 
 @dataclass(frozen=True)
 class Triage:
-    """The `causes` that were seen, and the `absent` ones. `shortfall` says which part of the tests ran, if not all did.
+    """The outcome of a campaign run or a multi-seed run. Only campaigns set the last three fields.
 
-    For a campaign, `earlier` has the causes that were remembered, by their first symptom today, `memory` is what
-    the next campaign gets, and `objection` says why it has tested too little to pass.
+    Attributes:
+        causes: The failure groups that occurred.
+        absent: The tracked groups that did not recur.
+        shortfall: How many of the planned runs finished. Empty if all did.
+        earlier: The stored entries of recurring groups, by each group's current signature.
+        memory: The failure database for the next campaign run.
+        objection: The reason why too little was tested to pass, or empty.
     """
 
     tally: Tally
@@ -50,7 +55,7 @@ class Triage:
 
     @property
     def exit_code(self) -> int:
-        """That of a campaign that was not interrupted. Inconclusive runs count only by the `objection`."""
+        """The exit code, assuming no interruption. Inconclusive runs affect it only through `objection`."""
         groups = (group for group in self.tally.groups.values() if not (group.known or group.is_inconclusive))
         codes = [group.examples[0].exit_code for group in groups]
         return worst([*codes, INVALID if self.memory.is_failing else NOT_A_PASS if self.objection else VALID])
@@ -62,12 +67,12 @@ class Triage:
 
     @property
     def previous(self) -> str:
-        """The campaign before this one; "" if there was none."""
+        """The directory name of the previous campaign run. Empty if there was none."""
         return self.memory.nights[-2].directory if self.memory.nights[1:] else ""
 
     @property
     def counts(self) -> Counter[Status]:
-        """The number of causes with each status."""
+        """The number of failure groups with each status."""
         return Counter((*map(self.status, self.causes), *(each.status for each in self.absent)))
 
     @property
@@ -79,11 +84,11 @@ class Triage:
 
 
 def triage_of(night: CampaignRun, *, interrupted: bool = False) -> Triage:
-    """Read the runs that the campaign has kept, and compare its causes with the remembered ones."""
+    """Group the failures using their saved runs, and compare the groups with the failure database."""
     tally, name = night.tally, night.directory.name
     causes = causes_of(tally, partial(stored_at, night.directory, night.plan))
-    remembering = Remembering(night, causes)
-    others = sorted(remembering.absent(), key=lambda each: STATUSES.index(each[1].status))
+    update = Remembering(night, causes)
+    unseen = sorted(update.absent(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, night.plan.size, interrupted=interrupted)
     objection = "" if interrupted else objection_to(tally, has_repeats=bool(night.repeats))
     summary = Summary(
@@ -93,10 +98,10 @@ def triage_of(night: CampaignRun, *, interrupted: bool = False) -> Triage:
         name=night.about.name,
         next_seed=night.next_seed,
         nights=(*night.before.nights, summary)[-RETAINED_CAMPAIGNS:],
-        causes=tuple(in_order((*map(remembering.seen, causes), *(cause for _, cause in others)))),
+        causes=tuple(in_order((*map(update.seen, causes), *(cause for _, cause in unseen)))),
     )
-    absent = [UnseenFailure(cause, watch.repeats) for watch, cause in others if name in cause.status_history]
-    earlier = {cause.symptom: watches[0].cause for cause in causes if (watches := remembering.earlier(cause))}
+    absent = [UnseenFailure(cause, watch.repeats) for watch, cause in unseen if name in cause.status_history]
+    earlier = {cause.symptom: watches[0].cause for cause in causes if (watches := update.earlier(cause))}
     return Triage(tally, causes, absent, shortfall, earlier, memory, objection)
 
 
