@@ -129,6 +129,7 @@ class CampaignSession:
             return True
         except ConnectionError as error:
             self._screen.complain(str(error))
+            self._count_unfinished()
             return True
         except RunDirectoryError as error:
             self.problem = str(error)
@@ -184,7 +185,7 @@ class CampaignSession:
         return any((each.system, each.origin) == failure for each, _ in self._tally.groups)
 
     def _count_unfinished(self) -> None:
-        """Count the early failures of the jobs that Ctrl-C aborted."""
+        """Count the early failures of the jobs that Ctrl-C or a lost cluster aborted."""
         with INTERRUPTS.held():
             for row in self._early.unfinished():
                 if row.number >= 0 and row.number not in self._done:

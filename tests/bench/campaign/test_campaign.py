@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from splitbrain.bench.campaign.execution.pool import Pool
 from splitbrain.bench.campaign.execution.store import read_about
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
@@ -249,3 +250,16 @@ def test_a_file_is_told_what_is_wrong_in_it(text: str, message: str) -> None:
 @pytest.mark.parametrize("path", sorted(HUNTS.glob("*.toml")), ids=lambda path: path.stem)
 def test_the_files_of_the_hunts_are_campaigns(path: Path) -> None:
     assert {job.test.system for job in read(path).tests} == {path.stem}
+
+
+def test_a_reported_failure_counts_when_the_cluster_is_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+    wait = Pool.wait
+
+    def lose_final_row(pool: Pool, seconds: float) -> list[object]:
+        if wait(pool, seconds):
+            raise ConnectionError("the scheduler is gone")
+        return []
+
+    monkeypatch.setattr(Pool, "wait", lose_final_row)
+    assert campaign("ping_pong", "--seeds", 1, "--bug", "previous-ping", "--faults", "none") == 1
+    assert [row["grade"] for row in rows("ping_pong")] == ["invalid"]
