@@ -17,7 +17,7 @@ from splitbrain.reports.model.assertions import AssertionKind
 ASSERTION: Final = "antithesis_assert"
 SETUP: Final = "antithesis_setup"
 IGNORED: Final = ("antithesis_sdk", "antithesis_guidance")
-"""The version of the SDK, and hints for a fuzzer. An assertion with guidance has a line of its own too."""
+"""The SDK's version, and fuzzer guidance. An assertion with guidance also writes a separate assertion line."""
 
 LONGEST_NAME, LONGEST_DETAILS = 300, 600
 """The maximum characters of a message or path, and of details."""

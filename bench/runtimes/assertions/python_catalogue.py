@@ -1,6 +1,6 @@
 """Finds the assertions in a Python file, with the scanner of the Python SDK.
 
-That SDK writes no catalogue by itself. Without one, nobody would learn of a `reachable` that no run has reached.
+That SDK does not write a catalogue. Without one, a `reachable` assertion that no run reaches would go unreported.
 """
 
 import os

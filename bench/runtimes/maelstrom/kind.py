@@ -33,7 +33,7 @@ NO_POWER: Final[dict[str, str]] = dict.fromkeys(
     "writes",
 )
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
-"""The workloads that each node must serve by itself, so that there is no failover to wait for."""
+"""The workloads that each node must serve independently, so there is no failover to wait for."""
 
 
 def _fit(system: System, test: Test) -> System:

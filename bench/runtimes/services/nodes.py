@@ -108,7 +108,7 @@ class Service(Node):
 
 
 class ServerNode(Service):
-    """Runs `main(name, port, peers, directory)` of a service, which does not end by itself."""
+    """Runs a service's `main(name, port, peers, directory)`, which must not return."""
 
     _visited = False
     _leads = False
@@ -158,7 +158,7 @@ class ServerNode(Service):
             self._end("returned, but a server must keep running: end it with `await server.serve_forever()`")
 
     def _has_no_threads(self) -> bool:
-        """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""
+        """Return whether Python would exit now. Daemon threads and pool threads do not keep it running."""
         return all(each.ended or each.thread.daemon or each.thread in POOL_THREADS for each in self.scheduler.started)
 
     def _end(self, what: str, error: BaseException | None = None) -> None:

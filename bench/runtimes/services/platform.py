@@ -34,12 +34,12 @@ from .scheduler import Scheduler
 
 
 class ServicePlatform:
-    """See `systems.system.Platform`. While it is entered, Python's modules answer for nodes where nodes run."""
+    """See `systems.system.Platform`. The stand-ins (patches/) are installed while its context is entered."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._dead: list[Service] = []
-        """Python would run the `finally` of their tasks at some time, if nobody kept them."""
+        """Keeps killed nodes alive. Otherwise, Python would run their tasks' `finally` blocks at an arbitrary time."""
         self._entered = 0
 
     @property
@@ -48,11 +48,11 @@ class ServicePlatform:
         return self._cluster.starting
 
     def fix_task_order(self) -> None:
-        """Never hold a server up."""
+        """Disable the random stalls that vary the interleaving of a server's tasks."""
         self._cluster.varies_task_order = False
 
     def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
-        """Learn which operations change nothing."""
+        """Set the predicate that identifies read-only operations."""
         self._cluster.is_read = is_read
 
     def report_to(self, assertions: Collector) -> None:
@@ -71,7 +71,7 @@ class ServicePlatform:
             _PROCESS.take_back()
 
     def killed(self, node: Node, context: Context, fault: str) -> None:
-        """Its peers are told that its connections are gone, by what is left of the machine."""
+        """Close a killed node's connections, which notifies its peers, and release its machine."""
         assert isinstance(node, Service)
         self._dead.append(node)
         with outside():  # a fault may strike in the middle of a node's handler
@@ -81,7 +81,7 @@ class ServicePlatform:
                 self._cluster.directories.lose(context.id)
 
     def memory(self, node: Node) -> Mapping[str, object]:
-        """The data that its program has."""
+        """Return a copy of the program's own data."""
         assert isinstance(node, Service)
         modules = node.machine.interpreter.modules()
         own = {name: each for name, each in modules.items() if self.is_own(getattr(each, "__file__", None) or "<")}
@@ -90,7 +90,7 @@ class ServicePlatform:
     def is_own(self, filename: str) -> bool:
         """Whether the file is the user's, or is in an installed package that has `main` or the session."""
         service = self._cluster.service
-        packages = (place.module.partition(".")[0] for place in (service.main, service.session))
+        packages = (path.module.partition(".")[0] for path in (service.main, service.session))
         return is_own(filename) or any(f"-packages/{name}{end}" in filename for name in packages for end in "/.")
 
     def at_line(self, node: Node, line: str) -> None:
@@ -109,14 +109,14 @@ class ServicePlatform:
     def waits(self, node: Node) -> Sequence[str]:
         assert isinstance(node, Service)
         innermost = ([*filter(self._has_own_code, frames)][-1:] for frames in waiting_frames(node.machine))
-        places = {(file_of(frame), frame.f_lineno, frame.f_code.co_name) for found in innermost for frame in found}
-        return [f"{function} ({file}:{line})" for file, line, function in sorted(places)]
+        locations = {(file_of(frame), frame.f_lineno, frame.f_code.co_name) for tail in innermost for frame in tail}
+        return [f"{function} ({file}:{line})" for file, line, function in sorted(locations)]
 
     def _has_own_code(self, frame: FrameType) -> bool:
         return self.is_own(frame.f_code.co_filename)
 
     def kind_of_write(self, key: str, value: object) -> str:
-        """The file operation that a note in a node's storage stands for, such as `rename log.tmp to log`."""
+        """Describe the file operation in a storage entry, such as `rename log.tmp to log`."""
         if not isinstance(value, Names):
             return "write"
         first, *others = (without_numbers(entry.name) for entry in value.entries)
@@ -125,11 +125,11 @@ class ServicePlatform:
         return f"{'remove' if value.entries[0].number == GONE else 'create'} {first}"
 
     def unheard(self, message: Message) -> Message | None:
-        """What is answered to a message that comes for a node that is down."""
+        """Return the network's response to a message for a node that is down, if any."""
         return refusal(message)
 
     def close(self, nodes: Iterable[Node]) -> Remarks:
-        """End the programs of these nodes and of the dead ones."""
+        """End the programs of these nodes and of the killed ones, and return the run's warnings."""
         services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
         unhandled = {node.machine.unhandled: node.machine.name for node in services if node.machine.unhandled}
@@ -160,8 +160,10 @@ class ServicePlatform:
 
 
 def _collect(nodes: list[Service]) -> None:
-    """Free the memory of dead nodes while it is young, which is cheap. Finalizers run in a dead machine of their own,
-    so that they reach neither this machine's disk and network nor the terminal."""
+    """Garbage-collect dead nodes while they are in the youngest generation, which is cheap.
+
+    Finalizers run in a separate dead machine, so that they cannot reach the real disk, network or terminal.
+    """
     machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
     machine.network, machine.scheduler = Network(machine), Scheduler(machine, lambda: None)
     machine.die()
@@ -179,7 +181,7 @@ def _collect(nodes: list[Service]) -> None:
 
 
 class _Process:
-    """What of this process nodes see in another way than the bench."""
+    """The process-wide state that is patched while nodes run."""
 
     def __init__(self) -> None:
         self._stand_ins = StandIns()
@@ -188,28 +190,28 @@ class _Process:
         self._warnings = warnings.catch_warnings()
 
     def lend(self) -> None:
-        """Nodes are about to run."""
+        """Install the patches."""
         bench.find_modules()
         self._stand_ins.install()
         hashes.install()
         self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
         sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
-        sys.argv = sys.argv[:1]  # the arguments are those of the bench
+        sys.argv = sys.argv[:1]  # Hide Splitbrain's own arguments.
         loggers.install()
         SQLITE.install()
-        # As in a process that nobody has told otherwise: what programs leave open is their own affair.
+        # Ignore unclosed resources, as Python does by default.
         self._warnings = warnings.catch_warnings()
         self._warnings.__enter__()
         warnings.simplefilter("ignore", ResourceWarning)
-        # Whatever Python's collector would find, and when, must not decide what a node does.
+        # The timing of garbage collection must not affect a node's behaviour.
         self._collects = gc.isenabled()
         gc.disable()
         self._frozen = self._frozen or bool(gc.get_freeze_count())
         if not self._frozen:
-            gc.freeze()  # a program that calls the collector is to find its own garbage
+            gc.freeze()  # If a program calls gc.collect(), it must not find objects from before the run.
 
     def take_back(self) -> None:
-        """No node runs any more."""
+        """Remove the patches."""
         SQLITE.remove()
         self._warnings.__exit__(None, None, None)
         hashes.remove()

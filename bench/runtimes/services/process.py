@@ -30,7 +30,7 @@ LOOK: Final = 0.05
 
 
 class Server(msgspec.Struct, frozen=True):
-    """What `main` is given. `addresses` are those of all servers by name, and `ports` those of `Declaration`."""
+    """A server's configuration. `addresses` maps all server names to addresses; `ports` is as in `Declaration`."""
 
     main: ImportPath
     name: str
@@ -42,7 +42,7 @@ class Server(msgspec.Struct, frozen=True):
 
 
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
-    """Replacements for the functions of `socket` that resolve names. They know these names too."""
+    """Return replacements for the resolver functions of `socket` that also resolve these names."""
 
     def knowing(real: Any) -> Any:
         def look_up(host: Any, *args: Any, **kwargs: Any) -> Any:
@@ -54,23 +54,23 @@ def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
 
 
 def udp_marker(directory: str | Path) -> Path:
-    """The file with the process id of a server that has bound its port for UDP, which no connection could show."""
+    """Return the file where a server writes its PID after binding its UDP port, which `connect` cannot probe."""
     return Path(f"{directory}.udp")
 
 
 def leader_marker(directory: str | Path) -> Path:
-    """The file that says `leader` while the server leads."""
+    """Return the file that contains `leader` while the server is the leader."""
     return Path(f"{directory}.leads")
 
 
 def tell_role(leads: Callable[[], object], marker: Path) -> None:
     """Keep the marker up to date. `leads` may raise while the server is starting, or is changing its state."""
-    led = None
+    was_leader = None
     while True:
         with suppress(Exception):
-            if led != (now := bool(leads())):
-                marker.write_text("leader" if now else "")
-                led = now
+            if was_leader != (is_leader := bool(leads())):
+                marker.write_text("leader" if is_leader else "")
+                was_leader = is_leader
         time.sleep(LOOK)
 
 
@@ -112,7 +112,7 @@ def live_at(server: Server) -> None:
 
 
 def _share_address(end: socket.socket) -> None:
-    """Let a socket of IPv6 have the server's address of IPv4, also if a listener of IPv4 has the same port."""
+    """Let an IPv6 socket bind the server's IPv4 address, even if an IPv4 listener has the same port."""
     if end.family == socket.AF_INET6:
         end.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
     if end.type == socket.SOCK_STREAM:
@@ -121,7 +121,7 @@ def _share_address(end: socket.socket) -> None:
 
 def main() -> None:
     """Run the server."""
-    keep_output()  # its log may be on a disk that is full, which is no failure of the service
+    keep_output()  # A full log disk must not make the service fail.
     server = msgspec.json.decode(sys.argv.pop(), type=Server)
     live_at(server)
     run = server.main.load()

@@ -1,4 +1,4 @@
-"""The same service as processes of this machine, and sessions with it in the workers of clients."""
+"""The adapter that runs a service as local processes, with its sessions in the client workers."""
 
 import asyncio
 import os
@@ -61,14 +61,14 @@ class ServiceProcesses(Database):
 
 
 class LedProcesses(ServiceProcesses):
-    """The processes of a service that tells who leads."""
+    """The adapter for a service that reports its leader."""
 
     def role(self, site: Site) -> str:
         return leader_marker(site.directory).read_text()
 
 
 class Connection:
-    """A session, and the event loop that runs while it is asked."""
+    """A blocking wrapper for a session. Its event loop runs only during a call."""
 
     def __init__(self, kind: type[Session], site: Site) -> None:
         self._runner = asyncio.Runner()
@@ -80,7 +80,7 @@ class Connection:
             raise
 
     def invoke(self, op: Invocation) -> Value:
-        """Carry out the operation. Raises Refused or Unknown where the session says so."""
+        """Execute an operation. Raise Refused if it definitely failed, and Unknown if its outcome is unknown."""
         try:
             return self._run(asked(self._session, op))
         except asyncio.CancelledError:
@@ -100,9 +100,9 @@ def _resolve_names(site: Site) -> None:
 
 
 def as_processes(system: System, service: Declaration) -> System:
-    """The system for the local world."""
+    """Return the real-mode variant of a simulated service."""
     model = system.fault_model
-    made = external(
+    real_system = external(
         system.name,
         system.summary,
         ServiceProcesses(service) if service.leads is None else LedProcesses(service),
@@ -114,7 +114,7 @@ def as_processes(system: System, service: Declaration) -> System:
         servers=system.servers,
         defaults=system.defaults,
     )
-    return replace(made, deploy=partial(_deploy, service))
+    return replace(real_system, deploy=partial(_deploy, service))
 
 
 def _deploy(service: Declaration, servers: int, bug: str | None) -> Deployment:

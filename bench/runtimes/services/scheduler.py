@@ -1,7 +1,7 @@
-"""Runs the threads of a simulated process until all of them wait. The simulator decides what happens meanwhile.
+"""Runs the threads of a simulated process until all are blocked, then returns control to the simulator.
 
-Code takes no simulated time, so each request would be finished before the next one arrives. To make requests overlap,
-the seed holds a thread up now and then, as a busy machine does. The order of asyncio's callbacks is never changed.
+Code takes no simulated time, so each request would finish before the next one arrives. To make requests overlap,
+threads are stalled at seeded random points, as on a busy machine. The order of asyncio's callbacks is never changed.
 """
 
 import asyncio
@@ -24,18 +24,18 @@ WAKE: Final = "wake"
 """The name of the node's only timer."""
 
 TURNS: Final = 12
-"""Mean number of turns between two hold-ups. A turn is a call of a selector, or a thread that wakes up."""
+"""The mean number of turns between two stalls. A turn is a selector call or a thread wake-up."""
 SHORTEST, LONGEST = 0.000_1, 0.01
-"""Bounds of the length of a hold-up, in seconds."""
+"""The bounds of a stall's duration, in seconds."""
 
 BUSY: Final = 10_000
 """After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
 TURN: Final = 10
-"""The microseconds that a turn counts for."""
+"""The microseconds of polling that each turn counts as."""
 EMPTY_READS: Final = 100_000
 """A thread that reads the end of a stream this often without waiting is in an endless loop."""
 POWER_CUTS: Final = 1000
-"""After the run, waits raise PowerCut this often. Threads that still go on are left suspended."""
+"""After the run, this many waits per thread raise PowerCut. A thread that survives them stays suspended."""
 
 
 class Scheduler:
@@ -50,15 +50,15 @@ class Scheduler:
         self._machine = machine
         self.main = MainThread(lambda: self._run(program))
         self.last: Callable[[], None] | None = None
-        """Is called as code of the node at the end of each handler."""
+        """Called inside the node at the end of each handler."""
         self.started: list[StartedThread] = []
         """The other threads that have not ended."""
         self.running: Thread = self.main
         self._timer: int | None = None
-        """When the node's timer goes off, None if it is not set."""
+        """The deadline of the node's timer, or None if it is not set."""
         self._chance: Random | None = None
         self._turns = 0
-        """Turns until the next hold-up. At 0 or less there are no hold-ups."""
+        """The turns until the next stall. At 0 or less, there are no stalls."""
         self._busy = self._empty_reads = 0
         self._blocked_since: int | None = None
         self._power_cuts = 0
@@ -66,9 +66,9 @@ class Scheduler:
     # Called by the node
 
     def run(self, first: Callable[[], None] | None = None) -> None:
-        """Call `first` as code of the node, then run all threads that can run. Each handler ends with this.
+        """Call `first` inside the node, then run all runnable threads. Every handler calls this.
 
-        Raises what the program has done that a simulation cannot. It is one function because each message needs it.
+        Raises the machine's `failure`, if any. This is one long function for speed, because it runs for every message.
         """
         machine, main = self._machine, self.main
         clock = machine.clock = BOOTED + machine.kernel.uptime
@@ -104,17 +104,17 @@ class Scheduler:
             raise machine.failure
 
     def expire(self) -> None:
-        """The node's timer has gone off."""
+        """Handle the expiry of the node's timer."""
         self._timer = None
         self.run()
 
     def vary(self, seed: int) -> None:
-        """Hold threads up from now on."""
+        """Enable random stalls."""
         self._chance = Random(seed)
         self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
 
     def blocked_at(self) -> str:
-        """The line in which the main thread has blocked its event loop for a second or more, "" if it has not."""
+        """Return the line where the main thread has blocked its event loop without a timeout for a second, or ""."""
         since, frame = self._blocked_since, self.main.frame
         return line_of(frame) if frame and since is not None and self._machine.clock - since >= SECOND else ""
 
@@ -139,7 +139,7 @@ class Scheduler:
     # Called by the program
 
     def time(self) -> float:
-        """The monotonic clock in seconds. It is `poll` and a look at the clock in one, because loops ask so often."""
+        """Return the monotonic clock in seconds. `poll` is inlined, because event loops call this so often."""
         self._busy += 1
         if self._busy >= BUSY:
             self.poll()
@@ -162,11 +162,11 @@ class Scheduler:
         return True
 
     def deadline(self, seconds: float | None) -> int | None:
-        """The time of the monotonic clock after so many seconds."""
+        """Convert a timeout to a deadline on the monotonic clock, in nanoseconds."""
         return None if seconds is None else self._machine.clock + ceil(seconds * SECOND)
 
     def idle(self, due: int | None, condition: Callable[[], object]) -> None:
-        """Suspend a thread that is in no task, until the time is `due` or the condition is true."""
+        """Suspend the thread until the time `due`, or until the condition holds. It must not be inside a task."""
         if not self._power_cuts:
             thread = self.running
             thread.due, thread.condition = due, condition
@@ -176,7 +176,7 @@ class Scheduler:
             raise PowerCut
 
     def turn(self) -> None:
-        """Count a turn, and hold the thread up if the seed says so."""
+        """Count a turn, and stall the thread if a stall is due."""
         self._turns -= 1
         self._busy += TURN
         if not self._turns and self._chance is not None:
@@ -188,19 +188,19 @@ class Scheduler:
             self._block(0)  # the other threads get their turn
 
     def poll(self) -> None:
-        """Count a microsecond of polling, such as a look at the clock."""
+        """Count a microsecond of polling, such as a clock read."""
         self._busy += 1
         if self._busy >= BUSY:
             self._block(self._machine.clock + BUSY * 1000)
 
     def read_nothing(self) -> None:
-        """Count a read at the end of a stream. A thread that does so without end never does anything else again."""
+        """Count a read at EOF. After EMPTY_READS of them, assume an infinite loop and block the thread forever."""
         self._empty_reads += 1
         if self._empty_reads >= EMPTY_READS:
             self._block(None)
 
     def _block(self, due: int | None, condition: Callable[[], object] = never) -> None:
-        """Suspend the thread, also in the middle of a task."""
+        """Suspend the thread, even in the middle of a task."""
         loop: Any = asyncio._get_running_loop()
         if loop is None or self.running is not self.main:
             self.idle(due, condition)
@@ -217,7 +217,7 @@ class Scheduler:
                 asyncio.tasks._enter_task(loop, task)
 
     def _run_threads(self) -> int | None:
-        """Run threads in turns until all wait. Returns the time at which the first wait ends."""
+        """Run threads round-robin until all are blocked. Return the earliest deadline, if any."""
         machine, again = self._machine, True
         while again and not machine.dead and machine.failure is None:
             again = False

@@ -1,7 +1,7 @@
 """Calls the session class that the user has written, and turns its exceptions into outcomes.
 
 class Session:
-    unknown = (OSError, EOFError)     # after these nobody knows whether the operation has happened
+    unknown = (OSError, EOFError)     # these leave the outcome unknown
 
     async def open(self, site: Site) -> None: ...
     async def invoke(self, op: Invocation) -> Value: ...
@@ -20,18 +20,18 @@ from splitbrain.support.tracebacks import is_mistake
 from splitbrain.systems.database import Refused, Site, Unknown
 
 UNKNOWN: Final = (OSError, EOFError)
-"""What a session raises, unless it says otherwise, when nobody knows whether an operation has happened."""
+"""The default exceptions that mean that an operation's outcome is unknown."""
 
 
 class Session(Protocol):
-    """What a client does. Its class is called without arguments, anew after each failure."""
+    """A service's client. It is constructed without arguments, and replaced after an unknown outcome."""
 
     async def open(self, site: Site) -> object:
         """Connect to the service."""
         ...
 
     async def invoke(self, op: Invocation) -> Any:
-        """Carry out the operation, and give its output. Raises Refused if it certainly did not happen."""
+        """Execute an operation and return its output. Raise Refused if it definitely did not take effect."""
         ...
 
 
@@ -40,12 +40,12 @@ Ready = Callable[[Site], Awaitable[object]]
 
 
 async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
-    """The reason why a server is not ready, "" if it is ready. `kind` lists the exceptions that mean "not yet"."""
+    """Return why a server is not ready, or "" if it is. `kind.unknown` adds exceptions that mean "not yet ready"."""
     expected: tuple[type[Exception], ...] = (Refused, Unknown, *UNKNOWN, *_unknown(kind))
     limit = asyncio.timeout(site.timeout)
     try:
         async with limit:
-            answer = await ready(site)
+            result = await ready(site)
     except expected as error:
         if limit.expired():
             return (
@@ -56,11 +56,11 @@ async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
     except Exception as error:
         hint = "; if that means that the server is not ready yet, catch it and return False"
         raise ContractError(f"`ready` raised {error!r}{'' if is_mistake(error) else hint}") from error
-    return "" if answer else f"`ready` returned {answer!r}"
+    return "" if result else f"`ready` returned {result!r}"
 
 
 async def opened(kind: type[Session], site: Site) -> Session:
-    """A session that is open. Raises Refused if nobody can be reached."""
+    """Create and open a session. Raise Refused if it cannot connect."""
     session = kind()
     try:
         await session.open(site)
@@ -76,7 +76,7 @@ async def opened(kind: type[Session], site: Site) -> Session:
 
 
 async def asked(session: Session, op: Invocation) -> Value:
-    """The output of the operation. Raises Refused if it did not happen, and Unknown if nobody knows."""
+    """Execute an operation and return its output. Raise Refused if it failed, and Unknown if it may have happened."""
     try:
         output = await session.invoke(op)
     except (Refused, Unknown, ContractError):
@@ -92,7 +92,7 @@ async def asked(session: Session, op: Invocation) -> Value:
 
 
 async def ended(session: Session) -> None:
-    """Close a session, if it can be closed, whatever comes of that."""
+    """Close a session if it has a `close` method, ignoring errors."""
     close = getattr(session, "close", None)
     if close is not None:
         try:
@@ -102,12 +102,12 @@ async def ended(session: Session) -> None:
 
 
 def _unknown(session: Session | type[Session]) -> tuple[type[Exception], ...]:
-    given = getattr(session, "unknown", UNKNOWN)
-    return tuple(given) if isinstance(given, tuple | list) else (given,)
+    declared = getattr(session, "unknown", UNKNOWN)
+    return tuple(declared) if isinstance(declared, tuple | list) else (declared,)
 
 
 def _unforeseen(session: Session, error: Exception) -> ContractError:
-    """Says how to list an exception that the session does not foresee, unless it shows a mistake in the code."""
+    """Wrap an undeclared exception, with advice on declaring it unless it looks like a programming error."""
     kind = type(error)
     name = kind.__qualname__ if kind.__module__ == "builtins" else f"{kind.__module__}.{kind.__qualname__}"
     if is_mistake(error):

@@ -23,7 +23,7 @@ POOL_THREADS: Final[Any] = _threads_queues
 
 
 def never() -> bool:
-    """The condition of a wait that only time ends."""
+    """The condition for a wait that only a timeout can end."""
     return False
 
 
@@ -49,7 +49,7 @@ class Thread:
 
 
 class MainThread(Thread):
-    """The first thread of a process. It shares a real thread with the bench and all other nodes."""
+    """The main thread of a process. It shares a real thread with the simulator and all other nodes."""
 
     __slots__ = ("_greenlet", "_simulator")
 
@@ -90,7 +90,7 @@ class StartedThread(Thread):
         ACQUIRE(self._resumed)
         ACQUIRE(self._suspended)
         run, daemon = thread.run, thread.daemon
-        thread.run, thread._daemonic = lambda: self._run(run), True  # it must never keep the bench from exiting
+        thread.run, thread._daemonic = lambda: self._run(run), True  # It must not keep Splitbrain from exiting.
         try:
             with outside():
                 threading.Thread.start(thread)
@@ -138,13 +138,13 @@ class StartedThread(Thread):
 
 
 def caller_of(first: FrameType) -> FrameType | None:
-    """The simulator's frame that has resumed a main thread, given that thread's first frame; None for other frames."""
+    """Given a main thread's first frame, return the simulator frame that resumed it. Otherwise, return None."""
     thread = first.f_locals.get("self") if first.f_globals is globals() else None
     return thread._simulator.gr_frame if isinstance(thread, MainThread) else None
 
 
 def innermost(frame: FrameType) -> FrameType:
-    """The frame that is running: that of a started thread if `frame` waits for one, else `frame` itself."""
+    """Return the running frame: that of a started thread if `frame` is waiting for one, else `frame` itself."""
     if frame.f_code is StartedThread.resume.__code__:
         return sys._current_frames().get(frame.f_locals["self"].thread.ident, frame)
     return frame

@@ -1,4 +1,4 @@
-"""The simulated world: all nodes in one process, virtual time, everything drawn from one seed.
+"""The deterministic simulator: all nodes run in one process, in virtual time, with all randomness from one seed.
 
 `Simulation` is loaded on first use, because processes that do not simulate also import modules of this package.
 """

@@ -95,7 +95,7 @@ def _duplicate(machine: Machine, fd: int) -> int:
 
 
 def _flock(machine: Machine, fd: Any, operation: int) -> None:
-    """As `fcntl.flock`. It waits in simulated time, so that the thread that has the lock can go on."""
+    """As `fcntl.flock`. It waits in simulated time, so that the lock's holder can run."""
 
     def locked() -> bool:
         with suppress(BlockingIOError):

@@ -1,4 +1,4 @@
-"""File objects that `open` cannot make by itself, because their lowest layer is simulated."""
+"""File objects with a simulated raw layer, which the built-in `open` cannot create."""
 
 import io
 from collections.abc import Callable

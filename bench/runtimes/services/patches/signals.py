@@ -1,4 +1,4 @@
-"""Stand-ins for signals and processes. A node can signal itself, and no signal reaches the bench."""
+"""Stand-ins for signals and processes. A node can signal itself, but no real signal is sent."""
 
 import _posixsubprocess
 import _thread
@@ -28,8 +28,8 @@ NAMES: Final = {int(each): each.name for each in signal.Signals}
 def _handler(machine: Machine, number: int) -> Any:
     if not 0 < number < signal.NSIG:
         raise ValueError("signal number out of range")
-    usual = signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL
-    return machine.signals.handlers.get(number, usual)
+    default = signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL
+    return machine.signals.handlers.get(number, default)
 
 
 def _set_handler(machine: Machine, number: int, handler: Any) -> Any:
@@ -68,7 +68,7 @@ def _kill(machine: Machine, process: int, number: int) -> None:
 
 
 def _exit(machine: Machine, code: int) -> NoReturn:
-    """End the real process, as `os._exit` promises, but never in silence or with the exit code of a pass."""
+    """End the real process, as `os._exit` promises, but always with a message and exit code 1."""
     with outside():
         where = line_of(sys._getframe())
         os.write(
@@ -89,7 +89,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         **{name: refused(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
         **{name: refused(f"signal.{name}", "use a handler") for name in ("sigwait", "sigwaitinfo", "sigtimedwait")},
     },
-    atexit: {"register": lambda machine, function, /, *args, **kwargs: function},  # a node never exits in good order
+    atexit: {"register": lambda machine, function, /, *args, **kwargs: function},  # A node never exits normally.
     _posixsubprocess: {"fork_exec": refused("a process", ALONE)},
     _thread: {"interrupt_main": _raise},
     os: {

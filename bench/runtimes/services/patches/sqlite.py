@@ -1,7 +1,7 @@
-"""SQLite on the disk of a simulated node: what it syncs is durable, its time and its randomness are the node's.
+"""Connects SQLite to a simulated node: its syncs make data durable, and it uses the node's clock and randomness.
 
-SQLite is a library in C, which Python's functions for files know nothing of. It reaches the machine through a table of
-functions, its VFS (https://www.sqlite.org/vfs.html). Here is one that asks SQLite's own for most things.
+SQLite is a C library, so it bypasses Python's file functions. It reaches the operating system through a function table,
+its VFS (https://www.sqlite.org/vfs.html). This module registers a VFS that delegates most calls to the default one.
 """
 
 import atexit
@@ -22,11 +22,11 @@ OK: Final = 0
 CANNOT_OPEN: Final = 14
 SYNC_FAILED: Final = 10 | 4 << 8
 WRITES: Final = 0x2 | 0x4
-"""The flags of files that may be written to, or made."""
+"""SQLITE_OPEN_READWRITE and SQLITE_OPEN_CREATE."""
 JOURNAL: Final = 0x800 | 0x4000 | 0x80000
-"""Those of journals, with whose first sync SQLite syncs their directory, too."""
+"""The open flags of journal and WAL files. On their first sync, SQLite also syncs their directory."""
 EPOCH: Final = 210_866_760_000_000
-"""1970 in SQLite's milliseconds."""
+"""The Unix epoch as a Julian day number, in milliseconds."""
 
 # The name must be passed on as its address. SQLite keeps the pointer, and later appends "-shm" to the text there. With
 # c_char_p it would point to a freed copy, and SQLite would create a file of a random name in the working directory.
@@ -62,7 +62,7 @@ class Vfs(ctypes.Structure):
 
 
 class Methods(ctypes.Structure):
-    """`sqlite3_io_methods`: what can be done with an open file."""
+    """`sqlite3_io_methods`: the method table of an open file."""
 
     _fields_ = [
         ("version", c_int),
@@ -80,36 +80,36 @@ class Database:
         self.machine: Machine | None = machine
         """None after the run."""
         self.number = self.directory = 0
-        """What the account of the node's disk calls it, and its directory."""
+        """The file numbers of the file and its directory in the node's `Files`."""
         self.is_new = False
-        """Whether the next sync is for both."""
+        """Whether the next sync must include the directory."""
         self.closed = False
 
 
 class Sqlite:
-    """Puts the table into its place, and takes it back."""
+    """Registers and unregisters the simulated VFS."""
 
     def __init__(self) -> None:
         self._library: Any = None
         self._vfs = Vfs()
         self._real = Vfs()
         self._methods: dict[int, tuple[Methods, Methods]] = {}
-        """Of each of SQLite's tables of methods, what stands for it, and a copy."""
+        """(replacement, copy of the original) for each of SQLite's method tables, by address."""
         self._open: dict[int, Database] = {}
         self._synced: set[tuple[Machine, int]] = set()
-        """Journals that were synced: SQLite relies on it that they are gone once they are removed."""
+        """The journals that have been synced. SQLite relies on their deletion being durable."""
         self._is_installed = False
 
     def install(self) -> None:
-        """Have new connections use this table, if SQLite is loaded."""
+        """Make this VFS the default for new connections, if SQLite is loaded."""
         if self._is_installed or "_sqlite3" not in sys.modules or not self._load():
             return
         self._is_installed = True
         self._library.sqlite3_vfs_register(ctypes.byref(self._vfs), 1)
-        self._library.sqlite3_randomness(0, None)  # it draws from the node's randomness once, and goes on from there
+        self._library.sqlite3_randomness(0, None)  # Reset SQLite's generator, so that it reseeds from a node.
 
     def remove(self) -> None:
-        """Have them use SQLite's own."""
+        """Restore SQLite's default VFS."""
         if self._is_installed:
             self._is_installed = False
             self._library.sqlite3_vfs_unregister(ctypes.byref(self._vfs))
@@ -117,14 +117,14 @@ class Sqlite:
             self._synced.clear()
 
     def forget_dead(self) -> None:
-        """Let go of dead nodes. Their programs hold connections, which close their files only when they are freed."""
+        """Drop references to dead nodes, whose connections close their files only when they are freed."""
         self._synced = {(machine, number) for machine, number in self._synced if not machine.dead}
         for database in list(self._open.values()):
             if database.machine is not None and database.machine.dead:
                 database.machine = None
 
     def _load(self) -> bool:
-        """Make the table when it is first needed. False if SQLite cannot be reached, as where it is part of Python."""
+        """Build the VFS on first use. Return False if SQLite's symbols are unavailable, as in some static builds."""
         if self._library is None:
             try:
                 library = ctypes.CDLL(getattr(sys.modules["_sqlite3"], "__file__", None))
@@ -156,7 +156,7 @@ class Sqlite:
             ctypes.memmove(ctypes.byref(own), ctypes.byref(real), ctypes.sizeof(own))
             ctypes.pythonapi.Py_IncRef(ctypes.py_object(own))
 
-    def _opened(self, vfs: int, name: int | None, file: int, flags: int, given: int) -> int:
+    def _opened(self, vfs: int, name: int | None, file: int, flags: int, out_flags: int) -> int:
         machine = here.machine
         path = "" if name is None else os.fsdecode(ctypes.string_at(name))
         if machine is not None and path and flags & WRITES:
@@ -164,7 +164,7 @@ class Sqlite:
                 may_change(machine, path)
             except (ContractError, OSError):
                 return CANNOT_OPEN
-        result: int = self._real.open(vfs, name, file, flags, given)
+        result: int = self._real.open(vfs, name, file, flags, out_flags)
         if result == OK and machine is not None and machine.files is not None and machine.files.owns(path):
             database = self._open[file] = Database(machine)
             database.number, database.directory = machine.files.used(path, database)
@@ -173,7 +173,7 @@ class Sqlite:
         return result
 
     def _replace_methods(self, file: int) -> None:
-        """Have SQLite call these for the file."""
+        """Intercept the file's `close` and `sync` methods."""
         table = ctypes.cast(file, POINTER(c_void_p))
         address = table[0]
         if address not in self._methods:
@@ -225,12 +225,12 @@ class Sqlite:
         return result
 
 
-def _or(real: Any, answer: Callable[..., int]) -> Callable[..., int]:
-    """A function that asks `answer` where a node's code runs, and the real one elsewhere."""
+def _or(real: Any, simulated: Callable[..., int]) -> Callable[..., int]:
+    """Return a VFS callback that calls `simulated` inside a node, and `real` elsewhere."""
 
     def function(vfs: int, *args: Any) -> int:
         machine = here.machine
-        return int(real(vfs, *args)) if machine is None else answer(machine, *args)
+        return int(real(vfs, *args)) if machine is None else simulated(machine, *args)
 
     return function
 

@@ -11,7 +11,7 @@ from ..machine.machine import Machine, here
 
 
 class Output(io.TextIOBase):
-    """Stands for a standard stream: the log of the node that writes, or the real stream for the bench."""
+    """Replaces stdout or stderr. It writes to the running node's log, or to the real stream outside nodes."""
 
     def __init__(self, real: TextIO) -> None:
         self._real = real
@@ -38,7 +38,7 @@ class Output(io.TextIOBase):
         return self._real.fileno()
 
     def reconfigure(self, **options: Any) -> None:
-        """As `io.TextIOWrapper.reconfigure`. The log is always the same."""
+        """As `io.TextIOWrapper.reconfigure`, but ignored inside a node."""
         if here.machine is None:
             self._real.reconfigure(**options)  # type: ignore[attr-defined]
 
@@ -53,11 +53,11 @@ class Output(io.TextIOBase):
             self._real.flush()
 
     def close(self) -> None:
-        """Nothing: all nodes share it, and when its finalizer calls this, the real stream may be closed."""
+        """Do nothing: all nodes share this stream, and the real one may be closed when the finalizer calls this."""
 
 
 class Bytes(io.BufferedIOBase):
-    """What is below it."""
+    """The binary `buffer` of an `Output`."""
 
     def __init__(self, output: Output) -> None:
         self._output = output
@@ -78,11 +78,11 @@ class Bytes(io.BufferedIOBase):
         self._output.flush()
 
     def close(self) -> None:
-        """Nothing, as for the stream above it."""
+        """Do nothing, like `Output.close`."""
 
 
 class Printed(io.RawIOBase):
-    """A standard stream that a node has opened anew, for example as /dev/stdout."""
+    """A standard stream that a node has reopened, for example as /dev/stdout."""
 
     def __init__(self, machine: Machine) -> None:
         self._machine = machine
@@ -96,7 +96,7 @@ class Printed(io.RawIOBase):
 
 
 class Input(io.TextIOWrapper):
-    """Stands for standard input, at whose end every node is."""
+    """Replaces stdin. Inside a node, it is always at end of file."""
 
     def __init__(self, real: TextIO) -> None:
         super().__init__(io.BytesIO())
@@ -116,7 +116,7 @@ class Input(io.TextIOWrapper):
 
 
 def _emit(machine: Machine, handler: Any, record: logging.LogRecord) -> None:
-    """As `StreamHandler.emit`. A handler that was made before the run has the real stream of the bench."""
+    """As `StreamHandler.emit`, but redirect a handler that captured the real stream before the run."""
     if any(isinstance(each, Output) and each._real is handler.stream for each in (sys.stdout, sys.stderr)):
         handler = copy(handler)
         handler.stream = sys.stderr

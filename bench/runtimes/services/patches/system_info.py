@@ -13,12 +13,12 @@ from ..machine.machine import Machine, outside
 
 
 def _of_this_machine(real: Callable[..., Any]) -> Callable[..., Any]:
-    """A function that looks at this machine, and may ask other programs for it. It gives the same each time."""
-    known = cache(real)
+    """Build a stand-in that caches the real function, and runs it outside the node because it may spawn programs."""
+    cached = cache(real)
 
     def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
         with outside():
-            return known(*args, **kwargs)
+            return cached(*args, **kwargs)
 
     return answer
 
@@ -32,10 +32,10 @@ def _uname(machine: Machine) -> os.uname_result:
 def _platform(machine: Machine) -> platform.uname_result:
     """As `platform.uname`."""
     with outside():
-        known = PLATFORM()
-        found = known._replace(node=machine.name)
-        vars(found)["processor"] = known.processor  # else it would look for it later, by another program
-    return found
+        real = PLATFORM()
+        result = real._replace(node=machine.name)
+        vars(result)["processor"] = real.processor  # Otherwise, it would be computed lazily by a subprocess.
+    return result
 
 
 UNAME: Final = os.uname
@@ -58,4 +58,4 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     ctypes.util: {"find_library": _of_this_machine(ctypes.util.find_library)},
     socket: {"gethostname": lambda machine: machine.name},
 }
-"""What stands for functions of modules, by name."""
+"""The stand-ins, by module and function name."""

@@ -58,12 +58,12 @@ def _is_unowned(lock: Any) -> bool:
 
 
 def _new_semaphore(machine: Machine, semaphore: Any, *args: Any, ctx: Any) -> None:
-    """The constructor of the locks of `multiprocessing`. In other contexts it starts a process to track them."""
+    """Create a `multiprocessing` lock in the fork context, because the others start a resource tracker process."""
     NEW_SEMAPHORE(semaphore, *args, ctx=get_context("fork"))
 
 
 def _restore(machine: Machine, lock: Any, state: Any) -> None:
-    """Take a reentrant lock back, as `Condition.wait` does at its end."""
+    """Reacquire a reentrant lock, as `Condition.wait` does before it returns."""
     machine.scheduler.wait(None, lambda: _is_unowned(lock))
     RESTORE(lock, state)
 
@@ -80,7 +80,7 @@ def _new_pool(machine: Machine, pool: Any, *args: Any, **kwargs: Any) -> None:
 
 
 def _submit(machine: Machine, pool: Any, /, *args: Any, **kwargs: Any) -> Any:
-    """Submit to threads of this node, also if the pool has processes, or belongs to a library that all nodes share."""
+    """Submit to this node's threads, even for a process pool or a pool that belongs to a shared library."""
     if pool not in machine.pools:
         setup = getattr(pool, "_initializer", None), getattr(pool, "_initargs", ())
         machine.pools[pool] = ThreadPoolExecutor(pool._max_workers, "", *setup)

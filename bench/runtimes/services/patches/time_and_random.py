@@ -16,25 +16,25 @@ from splitbrain.support.units import SECOND
 from ..machine.machine import Machine
 
 PERFORMANCE: Final = -1
-"""Stands for the clock of `perf_counter` among the clocks of `clock_gettime`."""
+"""A pseudo clock ID for `perf_counter`, distinct from those of `clock_gettime`."""
 
 Function = Callable[..., Any]
 Answer = Callable[..., Any]
-"""Is given the machine, then what the function is given that it stands for."""
+"""A stand-in. It takes the machine, followed by the arguments of the function that it replaces."""
 
 
 # Time
 
 
 def _moment(real: Function, at: int = 0) -> Answer:
-    """For functions that tell of the present unless they are given another time, as their argument number `at`."""
+    """Build the stand-in for a function whose argument at index `at` defaults to the current time."""
 
     def answer(machine: Machine, *args: Any) -> Any:
-        given = args[at] if len(args) > at else None
-        if given is None:
+        timestamp = args[at] if len(args) > at else None
+        if timestamp is None:
             seconds = machine.date / SECOND
-            given = LOCAL_TIME(seconds) if real in OF_A_TUPLE else seconds
-        return real(*args[:at], given, *args[at + 1 :])
+            timestamp = LOCAL_TIME(seconds) if real in OF_A_TUPLE else seconds
+        return real(*args[:at], timestamp, *args[at + 1 :])
 
     return answer
 
@@ -44,7 +44,7 @@ OF_A_TUPLE: Final = time.strftime, time.asctime
 
 
 def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
-    """Nanoseconds. Two looks at the date never give the same, because programs order their writes by it."""
+    """Read a clock in nanoseconds. Successive wall-clock readings differ, because programs order writes by them."""
     machine.scheduler.poll()
     if clock not in (time.CLOCK_REALTIME, 5, PERFORMANCE):
         return machine.clock
@@ -112,7 +112,7 @@ def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = No
 
 
 def _node(machine: Machine) -> int:
-    """The number of its network card."""
+    """Return the node's MAC address, which is derived from its IP address."""
     return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32
 
 

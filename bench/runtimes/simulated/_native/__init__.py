@@ -1,1 +1,1 @@
-"""The simulator's loop in C++, behind one binding: the twin of loop.py."""
+"""The C++ implementation of the hot paths in loop.py."""

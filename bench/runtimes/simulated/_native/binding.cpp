@@ -1,11 +1,11 @@
-// What the simulator does for nearly every event, as a Python module: the twin of the methods of the same names in
-// loop.py, to which it leaves all that is rare.
+// The simulator's hot paths as an extension module. Its functions mirror the methods of the same names in loop.py, and
+// fall back on them for uncommon cases.
 #include "heap.hpp"
 #include "objects.hpp"
 
 namespace {
 
-// The names of attributes and methods, made once.
+// Interned attribute and method names.
 struct Names {
 #define NAME(name) name { #name }
     Name NAME(_send_along), NAME(affected), NAME(taps);
@@ -22,9 +22,9 @@ struct Names {
         NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(tickets), NAME(timer),
         NAME(timers), NAME(type), NAME(_aims), NAME(update), NAME(waiting), NAME(wrong);
 #undef NAME
-    // A name remembers one class only, so these are apart from those of Host.
+    // A Name caches its slot for only one class, so these are separate from the Names used with Host.
     Name timers_of_part{"timers"}, outputs_held{"outputs"};
-    PyObject* const whole = PyUnicode_InternFromString("");  // the path of a node itself among its parts
+    PyObject* const whole = PyUnicode_InternFromString("");  // the path of the top-level node in Host.parts
 };
 
 Names* names;
@@ -62,7 +62,7 @@ double real(PyObject* object) {
     return value;
 }
 
-// What a simulator is asked for; each method is the twin of the one of its name in loop.py.
+// Wraps a Python Loop. Each method mirrors the one of the same name in loop.py.
 class Simulator {
 public:
     explicit Simulator(PyObject* self)
@@ -215,7 +215,7 @@ private:
         heap_.push(tuple(arrival(link, due), next(), integer(message_event), link, message, path, now_));
     }
 
-    // As Link.in_order, for links that keep their order.
+    // Mirrors Link.in_order for FIFO links.
     static Ref arrival(PyObject* link, PyObject* due) {
         if (!has(link, names->ordered)) return Ref::to(due);
         const Ref latest = get(link, names->latest);
@@ -262,13 +262,13 @@ private:
         settle(host, name);
     }
 
-    // What a handler has returned, or raised.
+    // Releases a handler's result, or reports its exception if the result is null.
     void handled(PyObject* host, PyObject* handler, PyObject* result) {
         if (!result) fail(host, handler);
         Py_DECREF(result);
     }
 
-    // Raise what is to be said of an exception in a handler or monitor.
+    // Wraps the exception of a handler or monitor with Loop._failed, and raises it.
     [[noreturn]] void fail(PyObject* host, PyObject* function) {
         if (!PyErr_ExceptionMatches(PyExc_Exception)) throw PythonError{};
         PyObject *type, *error, *traceback;
@@ -306,7 +306,7 @@ private:
         call(get(self_, names->_faults), names->fire, names->role, role, host);
     }
 
-    // The twin of the method in monitors.py.
+    // Mirrors Monitors.look in monitors.py.
     void look(const Ref& watches, PyObject* host, PyObject* event) {
         const Ref parts = get(host, names->parts), name = get(host, names->name);
         const Ref node = get(found(parts, names->whole), names->instance);
@@ -395,7 +395,7 @@ private:
         if (PyList_SetSlice(list, 0, PY_SSIZE_T_MAX, nullptr) < 0) throw PythonError{};
     }
 
-    // Whether a trigger waits for this moment.
+    // Whether an armed trigger waits for this event.
     bool awaits(PyObject* moment) const { return PyList_Size(armed_) && PySet_Contains(moments_, moment) == 1; }
     bool awaits_outputs() const { return awaits(names->before_send) || awaits(names->after_send) || awaits(names->complete); }
 
@@ -406,13 +406,13 @@ private:
         record(tuple(now_, kind, name, Py_None, subject, now_));
     }
 
-    // Add to the log. A record is part of no cycle, so the garbage collector need not look at it.
+    // Appends to the log. A record is never in a reference cycle, so the garbage collector need not track it.
     void record(PyObject* event) {
         PyObject_GC_UnTrack(event);
         append(pending_, event);
     }
 
-    // The number of the next event.
+    // Allocates the next event's sequence number.
     Ref next() {
         Ref number_of_it = integer(number(get(self_, names->_sequence)) + 1);
         set(self_, names->_sequence, number_of_it);
@@ -458,7 +458,8 @@ PyObject* heappush(PyObject*, PyObject* arguments) {
     return returning_none([&] { Heap::of(heap).push(Ref::to(event)); });
 }
 
-// The twins of two methods of NodeContext in host.py. They leave to those what is new or wrong.
+// Native versions of NodeContext.send and set_timer (host.py). They fall back on Python for keyword arguments, new
+// timer names and errors.
 PyObject* in_python(PyObject* context, const char* method, PyObject* const* given, Py_ssize_t count, PyObject* keywords) {
     return returning_none([&] {
         const Ref base(PyObject_GetAttrString(reinterpret_cast<PyObject*>(Py_TYPE(context)), "__base__"));

@@ -1,4 +1,4 @@
-// The events that are yet to come, as a Python object: the twin of a list that heapq keeps in order.
+// The queue of future events as a Python object. It replaces a list ordered by heapq.
 #pragma once
 
 #include "objects.hpp"
@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <vector>
 
-// Events are tuples that begin with a time and their own number.
+// Events are tuples that begin with a time and a sequence number.
 class Heap {
 public:
-    // The class of such objects in Python, which have a length, items and `clear` as a list has.
+    // Creates the Python class, which supports len(), indexing and clear().
     static PyObject* make_class() {
         static PyMethodDef methods[] = {
             {"clear", empty, METH_NOARGS, nullptr},
@@ -35,7 +35,7 @@ public:
         throw PythonError{};
     }
 
-    // Whether the first event is due at this time.
+    // Whether the first event is due at or before this time.
     bool has_by(long long time) const { return !events_.empty() && events_[0].time <= time && events_[0].time != never; }
 
     void push(Ref event) {
