@@ -66,7 +66,7 @@ class Sequential:
         version = self._random.randint(max(oldest, self._seen.get(src, 0)), self._newest)
         state = dict(self._states[version - oldest])
         answer = carry_out(state, body)
-        if state != self._states[version - oldest]:
+        if not _is_same_json(state, self._states[version - oldest]):
             state = dict(self._states[-1])
             answer = carry_out(state, body)
             self._states.append(state)
@@ -141,7 +141,7 @@ def carry_out(data: dict[str, Any], body: Body) -> Body:
         return error(20, "key does not exist")
     if type_ == "read":
         return {"type": "read_ok", "value": data[key]}
-    if key in data and data[key] != body.get("from"):
+    if key in data and not _is_same_json(data[key], body.get("from")):
         return error(22, f"expected {body.get('from')!r}, but had {data[key]!r}")
     data[key] = body["to"]
     return {"type": "cas_ok"}
@@ -159,3 +159,14 @@ def unknown(body: Body) -> Body:
 
 def error(code: int, text: str) -> Body:
     return {"type": "error", "code": code, "text": text}
+
+
+def _is_same_json(left: Any, right: Any) -> bool:
+    """Compare two decoded JSON values. Unlike `==`, this distinguishes true from 1 and false from 0."""
+    if left is right:
+        return True
+    if isinstance(left, dict) and isinstance(right, dict):
+        return left.keys() == right.keys() and all(_is_same_json(left[key], right[key]) for key in left)
+    if isinstance(left, list) and isinstance(right, list):
+        return len(left) == len(right) and all(map(_is_same_json, left, right))
+    return isinstance(left, bool) == isinstance(right, bool) and bool(left == right)

@@ -268,3 +268,13 @@ def test_a_grid_is_a_grid() -> None:
 def test_a_line_that_is_no_message_is_shown_in_part() -> None:
     with pytest.raises(ContractError, match=r"x{100}…"):
         parsed(b"x" * 500, "n0")
+
+
+@pytest.mark.parametrize("name", ["lin-kv", "seq-kv"])
+@pytest.mark.parametrize(("number", "boolean"), [(1, True), ({"a": [0]}, {"a": [False]})])
+def test_stores_distinguish_booleans_from_numbers(name, number, boolean):
+    store = services({service: Random(1) for service in SERVICES})[name]
+    store.answer("n0", {"type": "write", "key": 0, "value": number})
+    assert store.answer("n0", {"type": "cas", "key": 0, "from": boolean, "to": 5})["code"] == 22
+    store.answer("n0", {"type": "write", "key": 0, "value": boolean})
+    assert repr(store.answer("n0", {"type": "read", "key": 0})["value"]) == repr(boolean)
