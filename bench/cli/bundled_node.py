@@ -1,6 +1,6 @@
-"""A bundled system as a node of Maelstrom: each process has one server, and clients that carry out requests.
+"""Runs a bundled system as a Maelstrom node. Each process hosts one server, and clients that execute requests.
 
-The nodes' own messages travel as Maelstrom bodies, so the bench that runs the processes can record and disturb them.
+Internal messages are wrapped in Maelstrom bodies, so that the harness can record them and inject faults.
 """
 
 import asyncio
@@ -31,17 +31,17 @@ from ..runtimes.nodes.host import Host
 from ..runtimes.processes.networks.framing import SocketAddress
 
 CLIENTS: Final = 50
-"""How many requests a process works on at once."""
+"""The maximum number of concurrent requests per process."""
 CARRIED: Final = "splitbrain"
-"""The type of bodies that carry messages of the bundled systems."""
+"""The body type that wraps a bundled system's internal messages."""
 LARGEST: Final = 1 << 16
-"""Bytes that are read at once, at most."""
+"""The maximum number of bytes per read."""
 
 
 def serve(system: System, bug: str | None, directory: Path | None) -> None:
-    """Serve on standard input and output until the end of the input. Ends the process with code 1 after an error.
+    """Serve on standard input and output until EOF. Exit with code 1 if a node fails.
 
-    What the server stores is kept in `directory`, in files that bear the node's name; without it, in memory only.
+    The server's storage is in `directory`, in files named after the node, or in memory if `directory` is None.
     """
     loop = asyncio.new_event_loop()
     hosted = _Hosted(system, bug, directory, loop)
@@ -57,7 +57,7 @@ class _LoggingHost(Host):
 
 
 class _Way:
-    """The way to another node: inside of this process, or as the body of a message to another one."""
+    """A route to another node: directly within this process, or through a Maelstrom message."""
 
     def __init__(self, send: Callable[[bytes], None]) -> None:
         self.send = send
@@ -70,7 +70,7 @@ class _Way:
 
 
 class _Request:
-    """A request that is being worked on: what it consists of, and what came of that so far."""
+    """A request in progress, with its operations and their results so far."""
 
     def __init__(self, src: str, body: Body, asked: list[RequestedOperation]) -> None:
         self.src = src
@@ -80,7 +80,7 @@ class _Request:
 
 
 class _Hosted:
-    """The process, from `init` on."""
+    """The nodes of this process, which are created when `init` arrives."""
 
     def __init__(
         self, system: System, bug: str | None, directory: Path | None, loop: asyncio.AbstractEventLoop
@@ -97,10 +97,10 @@ class _Hosted:
         self._busy: dict[str, _Request] = {}
         self._count = 0
         self._read = "value"
-        """The field of replies to `read`, which is another one where there are broadcasts."""
+        """The result field of a `read` response. The broadcast workload uses `messages`."""
 
     def hear(self) -> None:
-        """Take in what has been written for this node."""
+        """Read the available input, and handle each complete message."""
         data = os.read(sys.stdin.fileno(), LARGEST)
         if not data:
             os._exit(0)
@@ -130,21 +130,21 @@ class _Hosted:
 
     def _begin_request(self, src: str, body: Body) -> None:
         try:
-            asked = operations_of(body)
+            operations = operations_of(body)
         except (KeyError, TypeError, ValueError, AttributeError) as problem:
             self._reply(src, body, error(12, f"malformed {body['type']} request: {problem}"))
             return
-        if asked is None:
+        if operations is None:
             self._reply(src, body, error(10, f"{self._system.name} does not support {body['type']}"))
         elif not self._free:
             self._reply(src, body, error(11, f"too many pending requests (limit {CLIENTS})"))
         else:
             client = self._free.pop()
-            self._busy[client] = _Request(src, body, list(asked))
+            self._busy[client] = _Request(src, body, list(operations))
             self._go_on(client)
 
     def _go_on(self, client: str) -> None:
-        """Have the client carry out the next operation of its request, or answer that."""
+        """Invoke the next operation of the client's request, or respond if none is left."""
         request = self._busy[client]
         done = len(request.outputs)
         if done < len(request.asked):
@@ -158,10 +158,10 @@ class _Hosted:
             self._end(client, reply_of(request.body, request.asked, request.outputs, self._read))
 
     def _answered(
-        self, client: str, op: Invocation, outcome: Outcome, output: Value, words: str | None, _server: str
+        self, client: str, op: Invocation, outcome: Outcome, output: Value, error_text: str | None, _server: str
     ) -> None:
         if outcome != "ok":
-            self._end(client, failure(outcome, words))
+            self._end(client, failure(outcome, error_text))
             return
         self._busy[client].outputs.append(output)
         self._loop.call_soon(self._go_on, client)
@@ -180,18 +180,18 @@ class _Hosted:
         self._codec = codec_of(deployment)
         model = self._system.fault_model
         self._links = Links(root=0, fifo=model.fifo, reliable=model.reliable)
-        place, epoch = (
+        index, epoch = (
             ids.index(node_id),
             0 if self._directory is None else _epoch(self._directory / f"{node_id}.epoch"),
         )
         servers = dict(zip(deployment.servers, ids, strict=True))
         clients = {f"c{number}": ids[number % len(ids)] for number in range(CLIENTS * len(ids))}
-        server = self._node(list(servers)[place], deployment.servers, epoch, {**servers, **clients})
+        server = self._node(list(servers)[index], deployment.servers, epoch, {**servers, **clients})
         if self._directory is not None:
             server.host.disk = FileDisk(self._directory / f"{node_id}.disk")
-        mine = [name for name, id_ in clients.items() if id_ == node_id]
-        for name in reversed(mine):
-            self._node(name, dict.fromkeys(mine, deployment.client), epoch, servers)
+        local_clients = [name for name, id_ in clients.items() if id_ == node_id]
+        for name in reversed(local_clients):
+            self._node(name, dict.fromkeys(local_clients, deployment.client), epoch, servers)
             self._free.append(name)
         for node in self._nodes.values():
             node.start()
@@ -199,7 +199,7 @@ class _Hosted:
     def _node(
         self, name: str, makers: Mapping[str, Callable[[], Node]], epoch: int, others: Mapping[str, str]
     ) -> LocalNode:
-        """One of the nodes of this process, which reaches the others, each in its process."""
+        """Create a node in this process. `others` maps each peer's name to the Maelstrom ID of its process."""
         host = _LoggingHost(name, makers[name], epoch, self._clock, is_client=len(self._nodes) > 0)
         host.epoch = epoch - 1
         node = self._nodes[name] = LocalNode(
@@ -233,12 +233,12 @@ class _Hosted:
         sys.stdout.buffer.flush()
 
 
-def _epoch(kept: Path) -> int:
-    """How often the node was started before, which the file says; this time is counted."""
-    epoch = int(kept.read_text()) if kept.exists() else 0
-    new = kept.with_suffix(".new")
+def _epoch(path: Path) -> int:
+    """Increment the start counter in a file, and return its previous value."""
+    epoch = int(path.read_text()) if path.exists() else 0
+    new = path.with_suffix(".new")
     new.write_text(str(epoch + 1))
-    new.replace(kept)
+    new.replace(path)
     return epoch
 
 

@@ -1,4 +1,4 @@
-"""Reads the file of a campaign: keys as the options of `splitbrain run`, each with a value or a list of them."""
+"""Reads a TOML campaign file. Its keys are the options of `splitbrain run`, each with a value or a list of values."""
 
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,16 +19,13 @@ from .run_options import RunOptions, run_options
 
 SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN = "system", "tests", "seed", "seeds", "for", "known"
 OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
-"""The keys that say which tests there are; all others are options of a test."""
+"""The keys that this module handles itself. All others are parsed as test options."""
 _PAIRS: Final = ("options", "binaries")
 
 
 @dataclass(frozen=True)
 class Contents:
-    """The content of a file: tests with their first seed, the number of seeds or nanoseconds, and known causes.
-
-    `has_seed` says whether the user has chosen a first seed.
-    """
+    """A parsed campaign file. `time` is in nanoseconds, and `has_seed` is true if the user chose the first seed."""
 
     tests: tuple[Job, ...]
     seeds: int | None = None
@@ -38,9 +35,9 @@ class Contents:
 
 
 def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
-    """Read the file. Raises UsageError, which names the file and what is wrong there.
+    """Read a campaign file. Raises UsageError with the file name and the problem.
 
-    `overrides` are options of the command line, by the names of their parameters. They replace those of the file.
+    `overrides` holds command-line options by parameter name. They take precedence over the file.
     """
     try:
         data = tomllib.loads(path.read_text(encoding="utf-8-sig"))
@@ -92,7 +89,7 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
 
 
 def _current(table: Mapping[str, Any]) -> dict[str, Any]:
-    """The table with the current names of its keys."""
+    """Return the table with former key names replaced by the current ones."""
     for former, current in RENAMED.items():
         if former in table and current in table:
             raise UsageError(f"{former} is the former name of {current}: remove one of them")
@@ -100,7 +97,7 @@ def _current(table: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
-    """Every combination of the values."""
+    """Yield a job for every combination of the table's values."""
     for name in table:
         if name not in OWN and name not in _OPTIONS:
             if _is_command_line_option(name):
@@ -115,7 +112,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             raise UsageError(f"{name} is an empty list: add a value, or remove the key")
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}
-    if "include" in options:  # These files belong together, and are no alternatives.
+    if "include" in options:  # This list is one set of files, not a matrix dimension.
         options["include"] = [",".join(map(str, options["include"]))]
     for system in _several(table[SYSTEM]):
         for values in product(*options.values()):
@@ -135,7 +132,7 @@ def _is_command_line_option(name: str) -> bool:
 
 
 def _requested(words: list[str], overrides: Mapping[str, Any]) -> RunOptions:
-    """The options of the file, as words, with the overrides. `-o a=1` replaces only the option `a` of a system."""
+    """Parse the file's options as a command line, and apply the overrides. `-o a=1` replaces only the option `a`."""
     with of_tests.make_context("campaign", words) as context:
         for name in context.params.keys() & overrides.keys():
             value = overrides[name]
@@ -153,12 +150,12 @@ def _name_in(pair: str) -> str:
 
 
 def _several(value: object) -> Sequence[object]:
-    """The values that take turns. A list in the list is one of them: what is given together."""
+    """Wrap a single value in a list. List items are alternatives; a nested list holds values that apply together."""
     return value if isinstance(value, list) else [value]
 
 
 def _words(name: str, value: object) -> list[str]:
-    """The option as it would be written on the command line."""
+    """Convert an option to command-line arguments."""
     if isinstance(value, bool):
         return [f"--{name}"] if value else []
     return [f"--{name}={each}" for each in _several(value)]

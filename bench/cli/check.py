@@ -126,11 +126,11 @@ def command(paths: tuple[str, ...], time: int, memory: int, max_states: int, run
 
 
 def _located(path: str, runs: str) -> str:
-    """The path itself, or the directory of the run with this id or report."""
+    """Resolve a run ID or report path to its run directory. Return any other path unchanged."""
     may_be_run_id = path != "-" and not os.path.exists(path) and path.replace("-", "").isalnum()
     if not may_be_run_id and not path.endswith(".html"):
         return path
-    from pathlib import Path  # A check of a file does without these modules.
+    from pathlib import Path  # Checking a file does not need these imports.
 
     from ..storage.run_directory import find_run
     from .terminal import shown_path

@@ -1,4 +1,4 @@
-"""The output of `splitbrain check` for one history: a line, the evidence in words, a JSON object, or a page."""
+"""Formats the result of `splitbrain check` for one history, as text, JSON or HTML."""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -23,21 +23,23 @@ from .verbosity import verbosity
 
 _Said = TypeVar("_Said")
 _VALUES: Final = ("key", "keys", "value")
-"""The fields in JSON that hold data of the history, and no sentences."""
+"""The JSON fields that contain history data, in which client names must not be replaced."""
 
 
 def headline(checked: CheckResult) -> Line:
-    """The line of a history."""
-    judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
-    by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.choice.checkers))) if judged else ""
+    """Return the verdict line."""
+    verdicts = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
+    checked_by = (
+        "; ".join((*dict.fromkeys(map(judge_of, verdicts)), *assumed(checked.choice.checkers))) if verdicts else ""
+    )
     sentence = _as_in_file(checked, checked.sentence)
-    text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
+    text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({checked_by})' if checked_by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
 
 
 def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
-    """The lines after the one that was shown `first`: evidence, weaker guarantees, notes and warnings."""
-    found, ends = list[str](), list[int]()
+    """Return the counterexample, weaker guarantees, notes and warnings. The headline of `first` is already printed."""
+    texts, ends = list[str](), list[int]()
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
@@ -45,24 +47,24 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
 
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
-            found += [f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest]
-            ends.append(len(found))
+            texts += [f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest]
+            ends.append(len(texts))
     if verbosity() != "verbose" and ends[1:]:
-        found[ends[0] :] = [f"… and {pluralize(len(ends) - 1, 'more violation')}: run with -v"]
-    if not found and checked.sentence != first.sentence:
-        found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
-    found += _named_rows(checked)
+        texts[ends[0] :] = [f"… and {pluralize(len(ends) - 1, 'more violation')}: run with -v"]
+    if not texts and checked.sentence != first.sentence:
+        texts = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
+    texts += _named_rows(checked)
     if checked.stage.interrupted:
-        found.append("interrupted; the verdict holds")
+        texts.append("interrupted; the verdict holds")
     if checked.instead is not None:
-        found.append(hint(checked.instead))
-    told = [Line(f"  {text}") for text in (*found, *_beyond(checked))]
+        texts.append(hint(checked.instead))
+    lines = [Line(f"  {text}") for text in (*texts, *_beyond(checked))]
     remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
-    return [*told, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
+    return [*lines, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
 
 
 def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
-    """A line for each answer to the question on which the verdict depends, with its verdict and its command."""
+    """List each interpretation of an ambiguous input, with its verdict and the command that selects it."""
     if not checked.alternatives:
         return []
     from shlex import join
@@ -79,7 +81,7 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
 
 
 def read_as(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
-    """How the file of another recorder was read. With `briefly`, nothing is said if nothing had to be inferred."""
+    """Describe the field mapping of a third-party file. With `briefly`, omit it if nothing was inferred."""
     reading = checked.reading
     if reading is None or (briefly and reading.format != "records" and not reading.answers and not reading.questions):
         return []
@@ -100,7 +102,7 @@ def _as_data(reading: FieldMapping) -> Mapping[str, object]:
 
 
 def _named_rows(checked: CheckResult) -> list[str]:
-    """The operations that invalid verdicts without evidence name."""
+    """Format the operations cited by invalid verdicts that have no counterexample."""
     bare = [each for each in checked.verdicts if each.validity is Validity.INVALID and not each.evidence]
     if not bare:
         return []
@@ -110,7 +112,7 @@ def _named_rows(checked: CheckResult) -> list[str]:
 
 
 def _beyond(checked: CheckResult) -> Sequence[str]:
-    """The weaker guarantees that the history meets, with clients named as in the evidence."""
+    """Describe the weaker guarantees that the history meets, naming clients as the counterexample does."""
     lines = beyond(checked.stage.graded)
     if not any("process " in line for line in lines):
         return lines
@@ -118,8 +120,8 @@ def _beyond(checked: CheckResult) -> Sequence[str]:
     return [renamed(line, names) for line in lines]
 
 
-def _as_in_file(checked: CheckResult, said: _Said) -> _Said:
-    """A sentence, or data with sentences, with the file's own name for each client."""
+def _as_in_file(checked: CheckResult, content: _Said) -> _Said:
+    """Substitute the file's own client names in a message, or in nested data that contains messages."""
     names = names_in_file(checked.history.labels)
 
     def named(part: Any) -> Any:
@@ -129,7 +131,7 @@ def _as_in_file(checked: CheckResult, said: _Said) -> _Said:
             return [*map(named, part)]
         return renamed(part, names) if type(part) is str else part
 
-    return cast("_Said", named(said)) if names else said
+    return cast("_Said", named(content)) if names else content
 
 
 def hint(model: str) -> str:
@@ -138,7 +140,7 @@ def hint(model: str) -> str:
 
 
 def to_json(checked: CheckResult) -> str:
-    """The results for a history, as one JSON object in one line."""
+    """Encode the result as a single-line JSON object."""
     from splitbrain.checkers.consistency.grading import as_data
     from splitbrain.reports.counterexample.explain import explain
 
@@ -179,7 +181,7 @@ def to_json(checked: CheckResult) -> str:
 
 
 def write_report(checked: CheckResult, report: str) -> None:
-    """Write the page: the evidence, a timeline, latencies. Raises RunDirectoryError if that cannot be."""
+    """Write the HTML report. Raises RunDirectoryError on failure."""
     from splitbrain.reports.html.run_page import render_check
 
     facts = [("checked by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
@@ -214,23 +216,23 @@ def judge_of(verdict: Verdict) -> str:
 
 
 def model_of(verdict: Verdict) -> str:
-    """The model by which it was checked, or the checker if there is none."""
+    """Return the model's name, or the checker's name if there is no model."""
     return str(verdict.details.get("model", verdict.checker))
 
 
 def engines(verdict: Verdict) -> Mapping[str, Mapping[str, object]]:
-    """The names of the model and the engines that decided."""
+    """Return the details of each engine that was used, by name."""
     return cast("Mapping[str, Mapping[str, object]]", verdict.details.get("engines", {}))
 
 
 def engines_of(verdict: Verdict) -> str:
-    """The engines that decided, in words, and whether they were native code."""
-    native = [name for name, of in engines(verdict).items() if of["native"]]
+    """Describe the engines that were used, and whether they ran as native code."""
+    native = [name for name, engine in engines(verdict).items() if engine["native"]]
     names = engines(verdict).keys()
     if not names:
         return "nothing to decide"
-    how = "not native" if not native else "native" if len(native) == len(names) else f"{_listed(native)} native"
-    return f"engine{'s' if len(names) > 1 else ''} {_listed(names)}, {how}"
+    native_note = "not native" if not native else "native" if len(native) == len(names) else f"{_listed(native)} native"
+    return f"engine{'s' if len(names) > 1 else ''} {_listed(names)}, {native_note}"
 
 
 def _listed(names: Iterable[str]) -> str:

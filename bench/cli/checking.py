@@ -1,4 +1,4 @@
-"""Judges the histories that `splitbrain check` is given, and prints the results."""
+"""Checks the histories passed to `splitbrain check`, and prints the results."""
 
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -50,54 +50,62 @@ def check_paths(
     as_json: bool = False,
     report: str | None = None,
 ) -> int:
-    """Judge and show each history, and return the exit code. The options are described in check.py."""
+    """Check each history, print its result, and return the exit code. The options are described in check.py."""
     if report is not None and len(paths) > 1 and not join:
         raise UsageError(f"--report requires a single history, but got {len(paths)}")
     if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
         raise UsageError(f"--report {report}: directory {os.path.dirname(report)} does not exist: create it first")
     if level is not None and workload:
         raise UsageError("--level and --workload are mutually exclusive: pass only one")
-    by_pattern, usual = [_model(text) for text in models], None if level is None else level_named(level)
+    by_pattern, chosen_level = [_model(text) for text in models], None if level is None else level_named(level)
     names = parse_names(renames)
     if initial is not None:
-        parse_initial(initial)  # a mistake is reported once, not for each file
-    by = None if workload is None else _workload(workload)
+        parse_initial(initial)  # Report an invalid value once, not once per file.
+    chosen_workload = None if workload is None else _workload(workload)
     budget = budget or Budget()
-    found, codes = _found(paths)
-    if report is not None and len(found) > 1 and not join:
-        raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(found)}")
-    if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
+    files, codes = _found(paths)
+    if report is not None and len(files) > 1 and not join:
+        raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
+    if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in files}:
         raise UsageError(f"--report {report} would overwrite the history: choose a different file")
     unused: list[set[tuple[str, str]]] = []
     needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
     def asked_for(name: str) -> CheckOptions:
-        words, is_shared = (",".join(fields), ",".join(answers)), len(found) > 1 and not join
+        words, is_shared = (",".join(fields), ",".join(answers)), len(files) > 1 and not join
         return CheckOptions(
-            _model_for(name, by_pattern), by, format, engine, names, *words, is_shared, initial, level=usual
+            _model_for(name, by_pattern),
+            chosen_workload,
+            format,
+            engine,
+            names,
+            *words,
+            is_shared,
+            initial,
+            level=chosen_level,
         )
 
     try:
-        checks = _checks(found, paths, join, asked_for, budget, codes)
+        checks = _checks(files, paths, join, asked_for, budget, codes)
         for name, arguments, results in checks:
-            codes.append(NOT_A_PASS)  # should it be interrupted
+            codes.append(NOT_A_PASS)  # This code applies if the check is interrupted.
             try:
-                asked = asked_for(name)
-                again = _again(arguments, asked, models, level, workload)
-                with memory_reserve(), _blaming(asked.own_model):
+                options = asked_for(name)
+                command = _again(arguments, options, models, level, workload)
+                with memory_reserve(), _blaming(options.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
-                    for checked in _told(stages, as_json, again, alone=len(checks) == 1):
+                    for checked in _told(stages, as_json, command, alone=len(checks) == 1):
                         codes[-1] = exit_code_for(checked.grade)
             except MemoryError:
                 code = _refuse(name, HistoryError(OUT_OF_MEMORY))
-                codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # a verdict that was printed stays
+                codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # A printed verdict stands.
                 continue
             except SplitbrainError as error:
-                codes[-1] = _refuse(name, error)  # The others are still to be checked.
+                codes[-1] = _refuse(name, error)  # Continue with the other histories.
                 continue
             unused.append({*checked.reading.unused} if checked.reading else set())
             if len(unused) == len(checks):
-                require_effect(sorted(set.intersection(*unused)), asked.options)
+                require_effect(sorted(set.intersection(*unused)), options.options)
             if report is not None:
                 try:
                     write_report(checked, report)
@@ -122,17 +130,20 @@ class _Check(NamedTuple):
 
 
 def _checks(
-    found: Sequence[tuple[str, str]],
+    named_files: Sequence[tuple[str, str]],
     paths: Sequence[str],
     join: bool | None,
-    asked_for: Callable[[str], CheckOptions],
+    options_for: Callable[[str], CheckOptions],
     budget: Budget,
     codes: list[int],
 ) -> list[_Check]:
-    """A check for each file, or one for several that are, or may be, parts of a history. Doubts add to `codes`."""
+    """Return one check per file, or one per group of files that form, or may form, a single history.
+
+    Append `NOT_A_PASS` to `codes` if single-client files are checked separately.
+    """
     checks = [
-        (file, _Check(name, [name], partial(check_history, file, asked_for(name), budget, name)))
-        for name, file in found
+        (file, _Check(name, [name], partial(check_history, file, options_for(name), budget, name)))
+        for name, file in named_files
     ]
     files = [*dict(checks)]
     if len(files) < 2 or join is False:
@@ -140,13 +151,13 @@ def _checks(
     from ..checking.joined_files import groups_among, judge_joined, name_of, question_about
 
     if join:
-        return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, asked_for(files[0]), budget))]
+        return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, options_for(files[0]), budget))]
     questions, compared, replaced = [], set(), set()
-    for group in groups_among(files, asked_for(files[0]), budget):
+    for group in groups_among(files, options_for(files[0]), budget):
         compared.update(group)
-        asked = asked_for(group[0])
-        with _blaming(asked.own_model):
-            question = question_about(group, asked, budget)
+        options = options_for(group[0])
+        with _blaming(options.own_model):
+            question = question_about(group, options, budget)
         if question is None:
             note = "may be parts of one history: --join checks them together, with the same verdict"
             echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
@@ -161,7 +172,7 @@ def _checks(
 
 @contextmanager
 def _blaming(model: Model | None) -> Iterator[None]:
-    """Raises ContractError for an exception in the file of the user's model, which is no internal error."""
+    """Convert an exception in the user's model to ContractError, so that it is not reported as an internal error."""
     try:
         yield
     except (SplitbrainError, MemoryError):
@@ -177,24 +188,26 @@ def _blaming(model: Model | None) -> Iterator[None]:
 
 
 def _again(
-    arguments: Sequence[str], asked: CheckOptions, models: Sequence[str], level: str | None, workload: str | None
+    arguments: Sequence[str], options: CheckOptions, models: Sequence[str], level: str | None, workload: str | None
 ) -> list[str]:
-    """The words of the command that judges this history again; the answer to a question is added to them."""
-    given = [("model", each) for each in models] + [("f", "=".join(each)) for each in asked.names.items()]
+    """Return the command line that repeats this check. Options that resolve an ambiguity are appended later."""
+    repeatable = [("model", each) for each in models] + [("f", "=".join(each)) for each in options.names.items()]
     others = {
         "level": level,
         "workload": workload,
-        "initial": asked.initial,
-        "format": asked.format,
-        "fields": asked.fields,
-        "answers": asked.answers,
+        "initial": options.initial,
+        "format": options.format,
+        "fields": options.fields,
+        "answers": options.answers,
     }
-    words = (word for flag, value in (*given, *others.items()) if value for word in (f"--{flag}", value))
+    words = (word for flag, value in (*repeatable, *others.items()) if value for word in (f"--{flag}", value))
     return ["splitbrain", "check", *arguments, *words]
 
 
-def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[CheckResult]:
-    """Show a history while it is judged, the verdict first. Each that is given has been shown."""
+def _told(
+    stages: Iterator[CheckResult], as_json: bool, command: Sequence[str], *, alone: bool
+) -> Iterator[CheckResult]:
+    """Print the results as the check progresses, starting with the verdict. Yield each result after printing it."""
     first = next(stages)
     if as_json:
         checked = [first, *stages][-1]
@@ -202,22 +215,22 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
         yield checked
     elif alone:
         with INTERRUPTS.held():
-            show([headline(first), *choices(first, again)])
+            show([headline(first), *choices(first, command)])
             yield first
         checked = [first, *stages][-1]
         if verbosity() != "quiet":
             show(details(checked, first))
         yield checked
     else:
-        checked = next(stages, first)  # Its one line tells no more than the name of what is wrong.
+        checked = next(stages, first)  # One line needs only the anomaly's name, so skip the later stages.
         with INTERRUPTS.held():
-            show([headline(checked), *choices(checked, again), *read_as(checked, briefly=True)])
+            show([headline(checked), *choices(checked, command), *read_as(checked, briefly=True)])
             yield checked
 
 
 def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
-    """The name and the file of each history, and the exit codes of paths that name none."""
-    found: list[tuple[str, str]] = []
+    """Return the (name, file) pair of each history, and an exit code for each path that has none."""
+    named_files: list[tuple[str, str]] = []
     codes: list[int] = []
     for path in paths:
         try:
@@ -226,14 +239,14 @@ def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
         except HistoryError as error:
             codes.append(_refuse(path, error))
         else:
-            found += files.files
+            named_files += files.files
             if files.others:
                 echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
-    return found, codes
+    return named_files, codes
 
 
 def _model(text: str) -> tuple[str, Model | Checker]:
-    """The pattern of paths, and the model for them."""
+    """Parse `[PATTERN=]MODEL` into a path pattern and a model."""
     kind = text.partition(":")[0]
     pattern, _, name = ("*", "", text) if kind in NAMES else text.partition("=")
     if not name:

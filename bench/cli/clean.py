@@ -19,8 +19,8 @@ def command(forget: bool) -> int:
     read from its cluster file or from SPLITBRAIN_PASSWORD. Exits with 2 if a cluster could not be restored.
     """
     restored = _restore_clusters(forget) if find_spec("fcntl") else []
-    found = sys.platform.startswith("linux") and _remove_workspaces()  # nowhere else does a bench start processes
-    if not restored and not found:
+    has_removed = sys.platform.startswith("linux") and _remove_workspaces()  # Servers run only on Linux.
+    if not restored and not has_removed:
         click.echo("nothing was left behind")
     if all(restored):
         return 0
@@ -28,7 +28,7 @@ def command(forget: bool) -> int:
 
 
 def _restore_clusters(forget: bool) -> list[bool]:
-    """For each run on a cluster that was not restored, whether nothing is left of it now."""
+    """Restore the clusters of abandoned runs. Return, for each run, whether it was restored or forgotten."""
     from ..runtimes.live_cluster.cleaning import restore
     from ..runtimes.live_cluster.undo_log import abandoned
 

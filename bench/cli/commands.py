@@ -108,13 +108,13 @@ def cli() -> None:
 
 def dispatch(arguments: Sequence[str]) -> int:
     """Parse the arguments, run their command, and return its exit code."""
-    witnesses: list[Callable[[], object]] = []
-    with VerdictGuard("the command", lambda: any(has_failed() for has_failed in witnesses)) as aftermath:
-        return _exit_code(arguments, witnesses)
-    from splitbrain.reports.formatting.text import printable  # Most commands end without it.
+    failure_checks: list[Callable[[], object]] = []
+    with VerdictGuard("the command", lambda: any(has_failed() for has_failed in failure_checks)) as guard:
+        return _exit_code(arguments, failure_checks)
+    from splitbrain.reports.formatting.text import printable  # Most commands do not need this import.
 
     with suppress(OSError):
-        echo(f"splitbrain: {printable(aftermath.notes[0])}", err=True)
+        echo(f"splitbrain: {printable(guard.notes[0])}", err=True)
     return INVALID
 
 
@@ -124,9 +124,9 @@ def keep_failing(has_failed: Callable[[], object]) -> None:
         context.ensure_object(list).append(has_failed)
 
 
-def _exit_code(arguments: Sequence[str], witnesses: list[Callable[[], object]]) -> int:
+def _exit_code(arguments: Sequence[str], failure_checks: list[Callable[[], object]]) -> int:
     try:
-        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=witnesses)
+        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=failure_checks)
     except click.ClickException as error:
         with suppress(OSError):
             _with_hint(error).show()

@@ -19,7 +19,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def runs_dir(command: F) -> F:
-    """The option that says where runs are kept."""
+    """Add `--runs-dir` to a command."""
     return click.option(
         "--runs-dir",
         type=click.Path(file_okay=False, path_type=Path),
@@ -31,7 +31,7 @@ def runs_dir(command: F) -> F:
 
 
 def _ignored_if_new(context: click.Context, option: click.Parameter, runs: Path) -> Path:
-    """A directory that the command creates tells git to ignore it. One that exists may hold other files."""
+    """Add a `.gitignore` if the command creates the directory. An existing directory may contain other files."""
 
     def ignore() -> None:
         with suppress(OSError), open(runs / ".gitignore", "x", encoding="utf-8") as file:
@@ -43,7 +43,7 @@ def _ignored_if_new(context: click.Context, option: click.Parameter, runs: Path)
 
 
 def budget(command: F) -> F:
-    """The options that say what judging a run may use; `budget` is what they come to."""
+    """Add the checker's limit options. The command receives them as `budget`."""
 
     @wraps(command)
     def combined(check_time: int, memory: int, max_states: int, **others: object) -> object:
@@ -69,7 +69,7 @@ def budget(command: F) -> F:
 
 
 def shrinking(command: F, default: str = "10s") -> F:
-    """The options for shrinking a failing run before it is explained. The command gets `shrink_seconds`, 0 for none."""
+    """Add the shrinking options. The command receives `shrink_seconds`, which is 0 if shrinking is disabled."""
 
     @click.option(
         "--shrink/--no-shrink",
@@ -87,7 +87,7 @@ def shrinking(command: F, default: str = "10s") -> F:
 
 
 def hosts(command: F) -> F:
-    """The options that say which hosts the remote world has; `remote` is what they come to, None without hosts."""
+    """Add the SSH options. The command receives them as `remote`, which is None if there are no hosts."""
 
     @wraps(command)
     def combined(
@@ -135,7 +135,7 @@ def hosts(command: F) -> F:
 
 
 def draw_seed() -> int:
-    """A seed that is short enough to be typed."""
+    """Return a random seed that is short enough to type."""
     import secrets
 
     return secrets.randbelow(1_000_000)

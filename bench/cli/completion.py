@@ -18,24 +18,24 @@ Completer = Callable[[click.Context, click.Parameter, str], list[str]]
 
 
 def systems(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
-    """The systems that have a name, and the files that can describe one."""
+    """Complete system names, and files that can define a system."""
     files = (file for suffix in ("py", "toml", "yaml", "yml") for file in glob(f"{escape(begun)}*.{suffix}"))
     return _matching((*catalogue.system_names(), *files), begun)
 
 
 def bugs(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
-    """The bugs of the systems that the command names."""
+    """Complete the planted bugs of the systems on the command line."""
     return _matching((name for system in _named(context) for name in system.bugs), begun)
 
 
 def workloads(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
-    """The workloads of the systems that the command names, or else all workloads."""
+    """Complete the workloads of the systems on the command line, or else all workloads."""
     served = [name for system in _named(context) for name in catalogue.served(system)]
     return _matching(served or catalogue.WORKLOADS, begun)
 
 
 def faults(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
-    """The last of the names that are joined by commas."""
+    """Complete the last name in a comma-separated list of faults."""
     before, comma, last = begun.rpartition(",")
     return [before + comma + name for name in _matching((*FAMILIES, *PATTERNS, SWARM, NONE), last)]
 

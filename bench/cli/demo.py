@@ -35,8 +35,10 @@ DEMO: Final = Test(
     time=1500 * MILLISECOND,
     schedule=CUT_OFF,
 )
-"""The plan is given, so the seed decides only the operations and the delays of messages. With this seed a client
-still reads at the old leader after another client has written at the new one."""
+"""The fault schedule is fixed, so the seed determines only operations and message delays.
+
+With this seed, a client reads from the old leader after another client has written to the new one.
+"""
 
 CAMPAIGN: Final = "demo"
 SHRINK_SECONDS: Final = 60.0
@@ -56,9 +58,11 @@ def command(runs_dir: Path) -> int:
     Afterward, `splitbrain explain` shows the trace of the failure.
     """
     show([*map(Line, INTRODUCTION)])
-    where = runs_dir / CAMPAIGN / "with-bug"
-    recording = Recording(None, replay_command(where))
-    broken = run_and_show(DEMO, where, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS)
+    directory = runs_dir / CAMPAIGN / "with-bug"
+    recording = Recording(None, replay_command(directory))
+    broken = run_and_show(
+        DEMO, directory, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS
+    )
     link_latest(runs_dir, broken.directory)
     if broken.was_stopped:
         raise KeyboardInterrupt
@@ -72,6 +76,6 @@ def command(runs_dir: Path) -> int:
     return VALID
 
 
-def _disappointed(what: str) -> int:
-    click.echo(f"splitbrain: the demo failed: {what}: please report this", err=True)
+def _disappointed(reason: str) -> int:
+    click.echo(f"splitbrain: the demo failed: {reason}: please report this", err=True)
     return OWN_ERROR

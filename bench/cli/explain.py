@@ -66,7 +66,7 @@ from .verbosity import verbosity, verbosity_options
 KEY_EVENTS: Final = Filter()
 
 LEAST_RUNS: Final = 1.5
-"""Shrinking costs at least as much as so many runs: a repeat, a short trial, and the repeat of that trial."""
+"""The minimum cost of shrinking, in runs: one rerun, one short shrink attempt, and a rerun of that attempt."""
 
 
 @click.command(
@@ -124,9 +124,9 @@ def explain_run(
     result: RunResult | None = None,
     wanted: Filter = KEY_EVENTS,
 ) -> Output:
-    """Show the explanation of a kept run. Without `events`, it names the command that lists the events.
+    """Print the explanation of a saved run, shrinking it if the time allows. `events` selects the full listing.
 
-    The run's `result` spares a rerun before shrinking.
+    Passing the run's `result` can avoid a rerun before shrinking.
     """
     path = Path(shown_path(directory))
     test = recorded_here(path).test
@@ -153,10 +153,10 @@ def explain_run(
     if is_shown:
         show_run([Line("")])
     if will_shrink:
-        with VerdictGuard("shrinking") as aftermath:
+        with VerdictGuard("shrinking") as guard:
             remarks, differs = _shrink(path, test, results, shrink_seconds, result)
             results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
-        remarks += (Line(f"note: {text}", "unsure") for text in aftermath.notes)
+        remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
         former, smallest = smallest, _smallest(path)
         is_shown = is_shown and smallest == former
     elif can_shrink and shrink_seconds and not _is_finished(path):
@@ -171,18 +171,18 @@ def _smallest(path: Path) -> Results | None:
 
 
 def _is_finished(path: Path) -> bool:
-    """Whether shrinking has come to its end. Releases up to 0.6 have stored only the smallest run."""
+    """Return whether shrinking has finished. Releases up to 0.6 stored only the shrunk run, without a checkpoint."""
     checkpoint = read_checkpoint(path)
     return checkpoint.finished if checkpoint.seconds else read_results(path / SHRUNK_DIR) is not None
 
 
 def _is_worth_shrinking(path: Path, seconds: float) -> bool:
-    """Whether this is more time than the run has had, and enough for a trial."""
+    """Return whether shrinking is unfinished, and `seconds` exceeds both its earlier budget and its minimum cost."""
     return seconds > max(read_checkpoint(path).seconds, LEAST_RUNS * read_cost(path)) and not _is_finished(path)
 
 
 def _results(path: Path, test: Test) -> Results:
-    """The stored results. Format 1 has no violation, so its history is judged again."""
+    """Read the stored results. Format 1 did not store the violation, so its history is checked again."""
     results = read_results(path)
     if results is None:
         raise RunDirectoryError(
@@ -196,31 +196,31 @@ def _results(path: Path, test: Test) -> Results:
     except SplitbrainError as error:
         click.echo(printable(f"note: the counterexample is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")
-    *_, judged = check_in_stages(history, checkers, budget_of(None), requested=True)
-    return results_of(results.record, history, judged.verdicts)
+    *_, last_stage = check_in_stages(history, checkers, budget_of(None), requested=True)
+    return results_of(results.record, history, last_stage.verdicts)
 
 
 def _shrink(
     path: Path, test: Test, results: Results, seconds: float, result: RunResult | None
 ) -> tuple[list[Line], bool]:
-    """Repeat the run, and shrink it if the repeat is equal. Returns remarks, and whether the repeat has differed."""
-    allowance = TimeBudget(seconds)
+    """Shrink the run if a rerun reproduces it. Return notes for the user, and whether the rerun differed."""
+    time_budget = TimeBudget(seconds)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         if result is not None and _is_reproduced(result, results):
-            return shrunk(result, path, allowance, progress)[1], False
+            return shrunk(result, path, time_budget, progress)[1], False
         try:
-            again = repeated(test, path, allowance, progress)
+            rerun = repeated(test, path, time_budget, progress)
         except OutOfTime:
             replace(read_checkpoint(path), seconds=seconds).save(path)
             return [shrink_hint(test, path)], False
         except SplitbrainError as error:
             problem, differs = str(error), False
         else:
-            if again.was_stopped:
+            if rerun.was_stopped:
                 raise KeyboardInterrupt
-            if again.found_by and again.record.event_log == results.record.event_log:
-                return shrunk(again, path, allowance, progress)[1], False
-            problem, differs = _how_it_differs(path, again), True
+            if rerun.found_by and rerun.record.event_log == results.record.event_log:
+                return shrunk(rerun, path, time_budget, progress)[1], False
+            problem, differs = _how_it_differs(path, rerun), True
     click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
     return [], differs
 
@@ -232,12 +232,12 @@ def _is_reproduced(result: RunResult, stored: Results) -> bool:
     return is_stored and not result.interrupted and record.story is not None and record.again == EXACT_REPLAY
 
 
-def _how_it_differs(path: Path, repeat: RunResult) -> str:
-    recorded, current = recorded_here(path).provenance, provenance_of(repeat.test)
-    what = f"a rerun behaved differently (verdict: {verdict_name(repeat.record.grade)})."
+def _how_it_differs(path: Path, rerun: RunResult) -> str:
+    recorded, current = recorded_here(path).provenance, provenance_of(rerun.test)
+    summary = f"a rerun behaved differently (verdict: {verdict_name(rerun.record.grade)})."
     causes = [*differences(recorded, current), *host_changes(recorded, current)]
-    where = divergence(RunObservation.stored(path), RunObservation(repeat.history.operations), causes)
-    return " ".join((what, *where, f"`{replay_command(path)}` shows more."))
+    details = divergence(RunObservation.stored(path), RunObservation(rerun.history.operations), causes)
+    return " ".join((summary, *details, f"`{replay_command(path)}` shows more."))
 
 
 def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filter | None) -> Iterator[Line]:
@@ -288,8 +288,8 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
 
 
 def _events_without_failure(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
-    """Such a run has no key events, so every filter implies --all."""
-    from .missing_trace import record_trace  # A failed run does without it.
+    """List the events of a run that did not fail. It has no key events, so every filter implies --all."""
+    from .missing_trace import record_trace  # Failed runs do not need this import.
 
     trace = read_trace(directory)
     if trace is None or (wanted.since and catalogue.may_load()):

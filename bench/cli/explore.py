@@ -39,7 +39,7 @@ LARGEST: Final = 1_000_000
 
 
 def search_options(command: F) -> F:
-    """The options of a search, which `explore_and_show` takes."""
+    """Add the options that `explore_and_show` needs."""
 
     def bound(name: str, help: str) -> Callable[[F], F]:
         return click.option(name, type=click.IntRange(0, LARGEST), metavar="N", help=help)
@@ -128,7 +128,7 @@ def command(system: str, bug: str | None, workload: str | None, **options: Any) 
 
 
 def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
-    """Explore a test as the options of `search_options` demand, show the result, and return the exit code."""
+    """Model-check a test with the values of `search_options`, print the result, and return the exit code."""
     file, runs = options["emit_test"], options["runs_dir"]
     if file is not None and (file.exists() or not file.parent.is_dir()):
         raise UsageError(f"--emit-test {file}: choose a new file in an existing directory")
@@ -141,9 +141,9 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
         return VALID if explored.verdict == "exhausted" else NOT_A_PASS
     show([Line("")])
     test = as_test(explored.failed)
-    where = run_path(runs, CAMPAIGN, test)
-    recording = Recording(None, replay_command(where))
-    result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
+    directory = run_path(runs, CAMPAIGN, test)
+    recording = Recording(None, replay_command(directory))
+    result = run_and_show(test, directory, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)
     if not result.found_by:
         show([Line("Replaying the trace did not confirm the violation.", "unsure")])
@@ -154,17 +154,17 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     return INVALID
 
 
-def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
-    given = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
-    if "duplicates" in given:
-        given["duplicates"] = _duplicates(given["duplicates"])
-    bounds = Bounds(**given) if given else None
+def _planned(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
+    limits = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
+    if "duplicates" in limits:
+        limits["duplicates"] = _duplicates(limits["duplicates"])
+    bounds = Bounds(**limits) if limits else None
     clients = max(1, min(3, bounds.operations)) if bounds and not options["first"] else 3
-    servers = options["servers"] or min(usual.servers, 3)
-    test = replace(usual, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
+    servers = options["servers"] or min(base_test.servers, 3)
+    test = replace(base_test, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
     goals, kinds = options["goals"], ",".join(options["only"]).split(",") if options["only"] else ()
     problem = Problem(test, goals, kinds)
-    has_more = not options["servers"] and usual.servers > servers
+    has_more = not options["servers"] and base_test.servers > servers
     search = options["search"] or ("breadth" if bounds else "both")
     return problem, Strategy(
         bounds=bounds,
@@ -175,7 +175,7 @@ def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
         memory=options["memory"],
         wait=options["wait"],
         seed=options["seed"],
-        larger=Problem(replace(test, servers=usual.servers), goals, kinds) if has_more else None,
+        larger=Problem(replace(test, servers=base_test.servers), goals, kinds) if has_more else None,
     )
 
 

@@ -1,6 +1,6 @@
-"""Names a handler that does not return, such as an endless loop, and interrupts the run in the end.
+"""Reports a handler that does not return, such as an infinite loop, and eventually interrupts the run.
 
-The simulator cannot notice such a handler, because it waits for the handler.
+The simulator cannot detect this itself, because it is blocked in the handler.
 """
 
 import _thread
@@ -16,7 +16,7 @@ from splitbrain.reports.formatting.text import printable
 from splitbrain.support.debugger import is_at_breakpoint
 
 SAY, END = 5, 60
-"""Seconds after which a handler that has not returned is named, and after which the run is interrupted."""
+"""Seconds until a stuck handler is reported, and until the run is interrupted."""
 
 SIMULATOR: Final = "bench.runtimes.simulated.loop"
 SERVICES: Final = ".bench.runtimes.services."
@@ -24,46 +24,47 @@ THREADS: Final = "splitbrain.bench.runtimes.services.threads"
 
 
 def watch_handlers() -> None:
-    """Look at the main thread now and then, for as long as the process lives.
+    """Start a daemon thread that samples the calling thread's stack once per second.
 
-    The time decides no verdict: a run that is interrupted has none.
+    Wall time never decides a verdict, because an interrupted run has none.
     """
     threading.Thread(target=_watch, args=(threading.get_ident(),), daemon=True).start()
 
 
 def _watch(thread: int) -> None:
-    last, looks = None, 0
+    last, seconds = None, 0
     while True:
         time.sleep(1)
         frame = sys._current_frames().get(thread)
         handler = None if is_at_breakpoint(frame) else handler_of(frame)
-        looks = looks + 1 if handler is not None and handler is last else 0
+        seconds = seconds + 1 if handler is not None and handler is last else 0
         last = handler
-        if handler is not None and looks in (SAY, END):
+        if handler is not None and seconds in (SAY, END):
             code = code_of(handler, frame)
-            where = f"{code.f_code.co_qualname} ({code.f_code.co_filename}:{code.f_lineno})"
-            what = "Ctrl-C ends the run" if looks == SAY else "the run is interrupted"
-            click.echo(printable(f"splitbrain: {where} has not returned for {looks} s: {what}"), err=True)
-            if looks == END:
+            location = f"{code.f_code.co_qualname} ({code.f_code.co_filename}:{code.f_lineno})"
+            action = "Ctrl-C ends the run" if seconds == SAY else "the run is interrupted"
+            click.echo(printable(f"splitbrain: {location} has not returned for {seconds} s: {action}"), err=True)
+            if seconds == END:
                 _thread.interrupt_main()
 
 
 def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
-    """The frame of the handler that a simulation has called and waits for, if there is one.
+    """Return the frame of the handler that the simulator is waiting for, if any.
 
-    That of a service is ours, and new for each event: its own coroutines last as long as their connection.
+    For a service, this is Splitbrain's own frame, which is new for each event. The service's coroutines would look
+    stuck, because they live as long as their connections.
     """
     while frame is not None and (caller := _caller(frame)) is not None:
-        above, name = _module(caller), _module(frame)
-        ours = name.startswith(above.partition(".")[0])
-        if above.endswith(SIMULATOR) and (not ours or SERVICES in name):
+        caller_module, name = _module(caller), _module(frame)
+        is_internal = name.startswith(caller_module.partition(".")[0])
+        if caller_module.endswith(SIMULATOR) and (not is_internal or SERVICES in name):
             return frame
         frame = caller
     return None
 
 
 def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.FrameType:
-    """The user's code that the handler runs, where the innermost frame is this one: of a service, its coroutine."""
+    """Return the frame to report: the handler, or for a service the innermost user code on the stack of `frame`."""
     if frame is not None and (threads := _threads()):
         frame = threads.innermost(frame)
     while SERVICES in _module(handler) and frame is not None and frame is not handler:
@@ -74,7 +75,7 @@ def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.Fr
 
 
 def _caller(frame: types.FrameType) -> types.FrameType | None:
-    """The frame that waits for this one: services have a stack of their own, for which a handler waits."""
+    """Return the calling frame, crossing from a service's separate stack to the handler that waits for it."""
     threads = _threads()
     return frame.f_back if frame.f_back is not None or threads is None else threads.caller_of(frame)
 

@@ -1,6 +1,6 @@
-"""Starts a command again with fixed hashes if it simulates, so that the same seed gives the same run.
+"""Restarts commands that simulate with PYTHONHASHSEED=0, so that a seed always produces the same run.
 
-Python draws the hashes of texts anew for each process, and with them the order of sets.
+Python randomizes string hashes per process, which changes the iteration order of sets.
 """
 
 import os
@@ -15,13 +15,13 @@ from splitbrain.support.debugger import is_under_debugger
 SIMULATING: Final = ("run", "replay", "shrink", "explain", "show", "demo", "explore", "lab")
 HASHES: Final = "PYTHONHASHSEED"
 BEFORE: Final = "SPLITBRAIN_HASHSEED"
-"""Says to the process that is started again what the first variable was, for the programs that it will start."""
+"""Passes the original PYTHONHASHSEED to the restarted process, which restores it for its children."""
 
 
 def fix_hashes(arguments: Sequence[str]) -> None:
-    """Start this process again with fixed hashes, if the command simulates and it has others.
+    """Restart the process if the command simulates and hashes are randomized. A restart does not return.
 
-    It stays the same process where that can be, with its number, signals and exit code. It does not return then.
+    On POSIX it uses exec, which preserves the process ID, signal delivery and exit code.
     """
     if BEFORE in os.environ:
         before = os.environ.pop(BEFORE)
@@ -31,18 +31,19 @@ def fix_hashes(arguments: Sequence[str]) -> None:
         if os.name == "posix":
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
         return
-    ours = os.path.splitext(os.path.basename(sys.argv[0]))[0] in ("splitbrain", "__main__")
+    is_cli = os.path.splitext(os.path.basename(sys.argv[0]))[0] in ("splitbrain", "__main__")
     settled = not sys.flags.hash_randomization or sys.flags.ignore_environment
-    if not ours or settled or not arguments or arguments[0] not in SIMULATING:
+    if not is_cli or settled or not arguments or arguments[0] not in SIMULATING:
         return
     if sys.gettrace() or is_under_debugger():  # A restart would lose the breakpoints or the coverage data.
         sys.stderr.write(f"note: under a debugger, set {HASHES}=0: otherwise set order varies, and runs may differ\n")
         return
     environment = {**os.environ, HASHES: "0", BEFORE: os.environ.get(HASHES, "")}
     command = [sys.executable, *sys.orig_argv[1:]]
-    with suppress(OSError):  # without it a run is less repeatable, and no worse
+    with suppress(OSError):  # If the restart fails, runs are merely less reproducible.
         if os.name == "posix":
-            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})  # a starting Python would show a traceback
+            # Ctrl-C during Python's startup would print a traceback.
+            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
             try:
                 os.execve(sys.executable, command, environment)
             finally:
@@ -51,5 +52,5 @@ def fix_hashes(arguments: Sequence[str]) -> None:
 
         child = subprocess.Popen(command, env=environment)
         while True:
-            with suppress(KeyboardInterrupt):  # the child has it too, and ends in its own way
+            with suppress(KeyboardInterrupt):  # The child receives Ctrl-C too, and handles it.
                 sys.exit(child.wait())

@@ -17,30 +17,31 @@ from ..storage.file_names import CAMPAIGN, HISTORY, TEST
 
 
 class Found(Struct, frozen=True):
-    """Files that hold histories, each with the name to call it by, and files in folders that hold none."""
+    """`files` holds a (display name, path) pair per history. `others` lists the files that are not histories."""
 
     files: tuple[tuple[str, str], ...]
     others: tuple[str, ...] = ()
 
 
 def histories(path: str) -> Found:
-    """Find the histories at a path: a file, the history of a run directory, or all in a folder or an archive.
+    """Find the histories in a file, run directory, folder or archive.
 
-    Of what Jepsen or etcd's tests leave of a test it is one. Raises `HistoryError` if there is none in a folder.
+    The output of one Jepsen or etcd robustness test counts as one history. Raises HistoryError if a folder or archive
+    contains none.
     """
     if os.path.isfile(os.path.join(path, HISTORY)):
         return Found(tuple(_beside_history(path, {os.path.realpath(path)})))
     archived = archives.members(path)
     if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
         return Found(((path, path),))
-    found = {
+    names = {
         file: name
         for name, file in (_walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived))
     }
     files: list[tuple[str, str]] = []
     others: list[str] = []
-    for file in jepsen_store.histories(found):
-        if inside := _histories_in(found[file], file):
+    for file in jepsen_store.histories(names):
+        if inside := _histories_in(names[file], file):
             files += inside
         else:
             others.append(file)
@@ -50,16 +51,16 @@ def histories(path: str) -> Found:
 
 
 def _histories_in(name: str, file: str) -> Sequence[tuple[str, str]]:
-    """The histories in one entry of a folder: itself, those in an archive, or none."""
+    """Return the histories in a folder entry: the entry itself, the members of an archive, or none."""
     members = archives.members(file) if name == file and os.path.isfile(file) else None
     if members is None:
         return [(name, file)] if name != file or may_be_history(file) else []
-    found = {member: called for called, member in _archived(members)}
-    return [each for member in jepsen_store.histories(found) for each in _histories_in(found[member], member)]
+    names = {member: member_name for member_name, member in _archived(members)}
+    return [each for member in jepsen_store.histories(names) for each in _histories_in(names[member], member)]
 
 
 def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """The files in an archive; of a run directory only its history, and of a test of etcd the folder."""
+    """Yield an archive's (name, path) pairs. A run directory yields only its history, and an etcd report its folder."""
     runs = {os.path.dirname(file) for file in members if os.path.basename(file) == HISTORY}
     reports = {report for file in members if (report := etcd_report.report_of(file)) is not None}
     yield from ((report, report) for report in sorted(reports))
@@ -76,9 +77,9 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
 
 
 def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
-    """The files in a folder and those below, by name. `visited` has the real paths of the folders that are walked.
+    """Yield (name, path) pairs recursively, sorted by name. `visited` collects the real paths of the folders.
 
-    Of a run directory it is only the history, of the directory of a campaign only what is in its runs.
+    A run directory yields only its history, and a campaign directory only the histories of its runs.
     """
     try:
         names = sorted(os.listdir(folder))
@@ -99,13 +100,13 @@ def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
 
 
 def _leads_out(link: str, visited: set[str]) -> bool:
-    """Whether a link leads to a folder that is neither inside nor around those that are walked."""
+    """Return whether a symbolic link's target is neither inside a visited folder nor an ancestor of one."""
     target = os.path.realpath(link)
     return all(os.path.commonpath((target, each)) not in (target, each) for each in visited)
 
 
 def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
-    """The `history.jsonl` in a folder. Unless that is a run directory, the other histories in it count too."""
+    """Yield a folder's `history.jsonl`, and its other histories unless it is a run directory."""
     yield folder, os.path.join(folder, HISTORY)
     if not os.path.isfile(os.path.join(folder, TEST)):
         names = {file: name for name, file in _walk(folder, visited)}
@@ -118,13 +119,13 @@ _OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"
 
 
 def parts(files: Sequence[str]) -> Sequence[str]:
-    """The files that are named after clients, which have no history each; none if there are not several."""
-    found = [file for file in files if len(files) > 1 and re.fullmatch(_OF_CLIENT, os.path.basename(file))]
-    return found if len(found) > 1 else ()
+    """Return the files with per-client names such as `client-1.log`, if there are at least two."""
+    matches = [file for file in files if len(files) > 1 and re.fullmatch(_OF_CLIENT, os.path.basename(file))]
+    return matches if len(matches) > 1 else ()
 
 
 def have_one_client_each(files: Sequence[str]) -> bool:
-    """Whether no file has two clients. Then their joint history may be invalid, though none of them is."""
+    """Return whether no file has several clients. The joined history may then be invalid even if each file is valid."""
     for file in files:
         with suppress(HistoryError):
             history = load(file)
@@ -135,13 +136,13 @@ def have_one_client_each(files: Sequence[str]) -> bool:
 
 
 def judged_alone(found: Sequence[str]) -> str:
-    """The warning about files that are named after clients."""
-    what = "if they are parts of one history, pass --join"
-    return f"{found[0]} and {len(found) - 1} more files are named after clients, and were checked separately: {what}"
+    """Return the warning that per-client files were checked separately."""
+    advice = "if they are parts of one history, pass --join"
+    return f"{found[0]} and {len(found) - 1} more files are named after clients, and were checked separately: {advice}"
 
 
 def passed_over(others: Sequence[str]) -> str:
-    """The warning that a folder has files that hold no history."""
+    """Return the warning about skipped files."""
     if len(others) == 1:
         return f"{others[0]}: skipped, unrecognized format"
     more = "another file" if len(others) == 2 else f"{len(others) - 1} more files"

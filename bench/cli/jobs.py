@@ -1,4 +1,4 @@
-"""The option `-j`, which says how many processes a command may keep busy."""
+"""The `-j` option, which limits the number of parallel runs."""
 
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
@@ -13,14 +13,14 @@ _KEY: Final = "splitbrain.jobs"
 
 
 def jobs() -> int:
-    """How many runs the running command may make at the same time."""
+    """Return the current command's maximum number of parallel runs."""
     context = click.get_current_context(silent=True)
     chosen: int | None = None if context is None else context.meta.get(_KEY)
     return chosen or cores()
 
 
 def jobs_option(formerly: str | None = None) -> Callable[[F], F]:
-    """Adds `-j` to a command. `formerly` is the name of the flag in earlier releases, which goes on working."""
+    """Add `-j` to a command. `formerly` is the flag's name in earlier releases, which remains as a hidden alias."""
     shared: dict[str, Any] = {"type": click.IntRange(min=1), "metavar": "N", "expose_value": False, "callback": _choose}
     present = click.option(
         "-j",
@@ -37,4 +37,4 @@ def jobs_option(formerly: str | None = None) -> Callable[[F], F]:
 
 def _choose(context: click.Context, option: click.Parameter, count: int | None) -> None:
     if count is not None:
-        context.meta.setdefault(_KEY, count)  # Click takes the flags of the command line first.
+        context.meta.setdefault(_KEY, count)  # Click processes command-line flags first.

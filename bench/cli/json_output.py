@@ -40,7 +40,7 @@ Output = tuple[int, Callable[[], Document]]
 
 
 def json_option(command: Callable[..., Output]) -> Callable[..., int]:
-    """Adds `--json` to a command: standard output then has the command's document, and nothing else."""
+    """Add `--json` to a command. With it, standard output contains only the command's document."""
 
     @click.option("--json", "as_data", is_flag=True, help="Print one JSON object instead of text.")
     @wraps(command)
@@ -57,7 +57,7 @@ def json_option(command: Callable[..., Output]) -> Callable[..., int]:
 
 
 def run_document(test: Test, directory: Path | None, results: Results, smallest: Results | None = None) -> Document:
-    """One run. Its explanation is that of the smallest run, if there is one."""
+    """Build the document of one run. Its explanation comes from the shrunk run, if there is one."""
     record = results.record
     explained = directory if smallest is None or directory is None else directory / SHRUNK_DIR
     return {
@@ -81,15 +81,15 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
 
 
 def result_document(result: "RunResult") -> Document:
-    """A run that has just ended."""
+    """Build the document of a run that has just finished."""
     smallest = None if result.directory is None else read_results(result.directory / SHRUNK_DIR)
     results = results_of(result.record, result.history, result.verdicts)
     return run_document(result.test, result.directory, results, smallest)
 
 
 def tally_document(tally: Tally, place_of: Callable[[ResultRow], Path | None]) -> Document:
-    """Many tests: their verdicts, and the causes of those that did not pass. `place_of` finds a test's directory."""
-    from ..campaign.grouping.failure_groups import causes_of  # A single run does without it.
+    """Build the verdict counts and failure groups of many runs. `place_of` returns a run's directory."""
+    from ..campaign.grouping.failure_groups import causes_of  # A single run does not need this import.
 
     causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
@@ -104,7 +104,7 @@ def tally_document(tally: Tally, place_of: Callable[[ResultRow], Path | None]) -
 
 
 def absent_document(absent: "UnseenFailure") -> Document:
-    """An open cause of earlier campaigns that this one did not have."""
+    """Build the document of a tracked failure group that did not recur."""
     cause = absent.cause
     symptoms = [*dict.fromkeys(each.cause for each in cause.examples)]
     names = {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
@@ -113,23 +113,23 @@ def absent_document(absent: "UnseenFailure") -> Document:
 
 
 def path_of(path: Path | None) -> str | None:
-    """The path as text; None if nothing is there."""
+    """Return the path for display, or None if it does not exist."""
     return shown_path(path) if path is not None and path.exists() else None
 
 
 def _cause_document(cause: "FailureGroup", place_of: Callable[[ResultRow], Path | None]) -> Document:
-    shown = cause.explanation
+    example = cause.explanation
     return {
         **_names(cause),
-        "grade": shown.row.grade,
-        "verdict": shown.row.grade,
+        "grade": example.row.grade,
+        "verdict": example.row.grade,
         "count": cause.count,
         "repeats": cause.repeats,
         "new": cause.new,
         "known": cause.known,
-        "shrunk": shown.is_shrunk,
-        "needs_faults": shown.needs,
-        "ends_in": shown.function or None,
+        "shrunk": example.is_shrunk,
+        "needs_faults": example.needs,
+        "ends_in": example.function or None,
         "examples": [
             {"seed": row.seed, "reason": row.sentence, "run": path_of(place_of(row)), "replay": row.command}
             for row in cause.examples
@@ -153,9 +153,9 @@ def _files(directory: Path | None, results: Results) -> Document:
 
 
 def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Document:
-    record, story = results.record, results.record.story or TraceSummary(sentences=())
-    numbers = {event.position: number for number, event in enumerate(story.events, 1)}
-    steps = list(enumerate(story.sentences, 1))
+    record, trace = results.record, results.record.story or TraceSummary(sentences=())
+    numbers = {event.position: number for number, event in enumerate(trace.events, 1)}
+    steps = list(enumerate(trace.sentences, 1))
 
     def seconds(time: int | None) -> float | None:
         return None if time is None else round((time - record.started_at) / SECOND, 6)
@@ -163,21 +163,21 @@ def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Docu
     needed = [
         {"fault": each.family, "on": each.detail, "start": seconds(each.started), "stop": seconds(each.stopped)}
         for each in record.effects
-        if each.unit in story.needs
+        if each.unit in trace.needs
     ]
     return {
         "shrunk": shrunk,
         **_files(directory, results),
         "violation": results.violation,
         "needs_faults": needed,
-        "note": story.note,
+        "note": trace.note,
         "steps": [{"n": n, "t": seconds(each.time), "node": each.node or None, "text": each.text} for n, each in steps],
-        "no_way_back_after": story.turning or None,
+        "no_way_back_after": trace.turning or None,
         "done_twice": [{"operation": each.repeats, "step": n} for n, each in steps if each.repeats is not None],
-        "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in story.events],
-        "look_at": [numbers[position] for position in story.look_at],
-        "last_states": story.states,
-        "trails": msgspec.to_builtins(story.trails),
+        "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in trace.events],
+        "look_at": [numbers[position] for position in trace.look_at],
+        "last_states": trace.states,
+        "trails": msgspec.to_builtins(trace.trails),
     }
 
 

@@ -53,10 +53,12 @@ def start(lab: str, folder: Path) -> None:
     LAB is the name of a bundled lab, or the directory of a custom lab.
     """
     name = lab.replace("-", "_")
-    found = catalogue.from_folder(Path(lab)) if name not in LABS and os.path.isdir(lab) else catalogue.bundled(name)
-    names = handouts.start(found, folder)
+    definition = (
+        catalogue.from_folder(Path(lab)) if name not in LABS and os.path.isdir(lab) else catalogue.bundled(name)
+    )
+    names = handouts.start(definition, folder)
     show([Line(f"Wrote {', '.join(names)} to {folder}. Read the handout, complete solution.py, and run:")])
-    show([Line(f"  splitbrain lab check {shell.join([str(folder), *['--lab', lab] * found.own])}", "command")])
+    show([Line(f"  splitbrain lab check {shell.join([str(folder), *['--lab', lab] * definition.own])}", "command")])
 
 
 @command.command()
@@ -138,7 +140,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
 
     Write grades.json, grades.csv, and feedback for each student as text, for Gradescope and as JUnit XML.
     """
-    from ..labs.sandbox import confinement  # which Windows cannot import
+    from ..labs.sandbox import confinement  # This cannot be imported on Windows.
 
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
@@ -176,7 +178,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
 
 
 def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
-    """The marks in order. Most mistakes show with any seed, so all cases get their first seed before the others."""
+    """Yield the case results in order. Most bugs appear with any seed, so every case runs its first seed first."""
     if len(numbers) == 1 or len(exam.seeds) == 1:
         yield from _case_by_case(pool, exam, numbers, folder)
         return
@@ -194,7 +196,7 @@ def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> I
 
 
 def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
-    """The marks in order. If there are more workers than cases, several share the seeds of a case."""
+    """Yield the case results in order. If workers outnumber cases, split each case's seeds among them."""
     size = -(-len(exam.seeds) // max(1, pool.count // len(numbers)))
     shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
     for *earlier, last in [pool.begin([partial(grading.mark, each, n, folder) for each in shares]) for n in numbers]:
@@ -202,7 +204,7 @@ def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
 
 
 def _size(case: Case) -> int:
-    """A guess at how long a case takes: the servers exchange messages for each request of a client."""
+    """Estimate a case's relative duration: the servers exchange messages for every client request."""
     return case.servers * case.clients
 
 
@@ -222,15 +224,15 @@ def _lines(mark: Mark) -> Iterator[Line]:
 
 
 def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
-    """The submissions in a folder. A warning names each entry that is something else."""
-    known = {os.path.realpath(path): what for path, what in others.items()}
+    """Return the submissions in a folder, and warn about each other entry."""
+    known = {os.path.realpath(path): description for path, description in others.items()}
     entries = []
     for entry in sorted(folder.iterdir()):
-        what = (
+        description = (
             "a generated file or directory" if entry.name in submissions.LITTER else known.get(os.path.realpath(entry))
         )
-        if what:
-            show([Line(f"warning: {submissions.name_of(entry)} is not graded: it is {what}", "unsure")])
+        if description:
+            show([Line(f"warning: {submissions.name_of(entry)} is not graded: it is {description}", "unsure")])
         else:
             entries.append(entry)
     if not entries:
@@ -239,7 +241,7 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
 
 
 def _ungraded(entry: Path, lab: str, others: Collection[Path]) -> list[str]:
-    """The files of a submission that could be solutions too, without the teacher's own files."""
+    """Return the submission's other possible solution files, excluding the teacher's files."""
     teachers = [path.resolve() for path in others if not entry.resolve().is_relative_to(path.resolve())]
     files = submissions.passed_over(entry, lab)
     return [str(file) for file in files if not any(map((entry.resolve() / file).is_relative_to, teachers))]
@@ -256,7 +258,7 @@ def _may_be_a_class(entry: Path, ungraded: Sequence[str]) -> str:
 
 
 def _begin(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Grade]:
-    """Begin to grade a submission. Returns a function that waits for the grade."""
+    """Start grading a submission, and return a function that waits for the grade."""
     name = submissions.name_of(entry)
     try:
         folder = submissions.solution_in(entry, exam.lab.name, out / "unpacked" / entry.name)

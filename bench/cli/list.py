@@ -45,7 +45,7 @@ SUMMARIES = {
 KINDS = tuple(SUMMARIES)
 
 NARROWEST = 40
-"""The fewest characters in a line of a table's last column."""
+"""The minimum width of a table's last column. With less room, it moves to its own lines."""
 
 ORIGINS = {
     "teaching": "Bundled systems (with optional planted bugs; simulated by default)",
@@ -212,12 +212,12 @@ def models() -> Iterable[Sequence[str]]:
     for name, kind in MODELS.items():
         model = kind.make()
         yield name, ", ".join(sorted(model.functions | model.others)), model.summary
-    for name, found in CHECKERS.items():
-        words = "".join(f"; {name}:{word}" for word in found.words)
+    for name, checker in CHECKERS.items():
+        words = "".join(f"; {name}:{word}" for word in checker.words)
         yield (
             name,
-            ", ".join(found.operations.split()),
-            f"fast partial check: finds {found.finds}, but does not decide linearizability{words}",
+            ", ".join(checker.operations.split()),
+            f"fast partial check: finds {checker.finds}, but does not decide linearizability{words}",
         )
 
 
@@ -231,19 +231,19 @@ def levels() -> Iterable[Sequence[str]]:
 def checkers() -> Iterable[Sequence[str]]:
     for name, kind in MODELS.items():
         yield f"linearizable/{name}", f"operations {', '.join(sorted(kind.make().functions))} (check --model {name})"
-    for name, found in CHECKERS.items():
-        yield name, f"{found.finds} (check --model {name})"
+    for name, checker in CHECKERS.items():
+        yield name, f"{checker.finds} (check --model {name})"
     yield "stats", "counts operations by type and outcome; a run without a successful operation is inconclusive"
     yield "echo", "every response equals its request (workload ping)"
 
 
 def runs(directory: Path) -> list[Document]:
-    """Show the runs that are kept, and return them as items."""
-    found = sorted(
+    """Print the saved runs, and return them as items."""
+    saved = sorted(
         list_saved_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True
     )
-    if found:
-        echo(list(map(_row, found)))
+    if saved:
+        echo(list(map(_row, saved)))
     else:
         click.echo(f"no saved runs in {directory}", err=True)
     return [
@@ -257,7 +257,7 @@ def runs(directory: Path) -> list[Document]:
             "system": run.system,
             "seed": run.seed,
         }
-        for run in found
+        for run in saved
     ]
 
 
@@ -281,7 +281,7 @@ def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
 
 
 def loaded() -> Iterator[tuple[str, System]]:
-    """The systems with their names. One that cannot be loaded is reported; the others are still to be listed."""
+    """Yield (name, system) pairs. Skip systems without a driver, and warn about those that fail to load."""
     for name in filterfalse(missing_driver, catalogue.system_names()):
         try:
             yield name, catalogue.system(name)

@@ -17,7 +17,7 @@ PYTEST: Final = "pytest"
 
 @dataclass(frozen=True)
 class ProjectKind:
-    """A kind of project: what is tested in it, and the commands to begin with."""
+    """A project template's description, and the first commands to run in it."""
 
     about: str
     commands: tuple[str, str, str]
@@ -109,7 +109,7 @@ def command(directory: Path, kind: str) -> int:
 
 
 def write(kind: str, directory: Path) -> list[str]:
-    """Write the files of such a project, and give their names. Raises UsageError if one of them is there already."""
+    """Copy a template's files, and return their names. Raises UsageError if one exists or cannot be written."""
     template = TEMPLATES / kind
     files = (file for file in sorted(template.rglob("*")) if file.is_file() and "__pycache__" not in file.parts)
     contents = {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
@@ -125,7 +125,7 @@ def write(kind: str, directory: Path) -> list[str]:
             if content.startswith(b"#!"):  # An installed package does not keep the modes of its files.
                 (directory / name).chmod(0o755)
     except OSError as error:
-        for path in written:  # half a project would be in the way of the next attempt
+        for path in written:  # A partial project would block the next attempt.
             path.unlink()
         raise UsageError(f"{directory}: cannot be written: {error.strerror}") from None
     return list(contents)

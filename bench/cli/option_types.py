@@ -1,4 +1,4 @@
-"""The types of command-line options: numbers, lengths of time, and amounts of memory."""
+"""Command-line option types: integers, durations and memory sizes."""
 
 from collections.abc import Callable
 from typing import Any, TypeVar
@@ -13,7 +13,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def duration(text: str) -> int:
-    """Nanoseconds of a positive length of time such as `20s`, `500ms` or `1.5m`; a bare number means seconds."""
+    """Parse a positive duration such as `20s`, `500ms` or `1.5m` into nanoseconds. A bare number means seconds."""
     length = nanoseconds(text)
     if not length:
         raise click.BadParameter(
@@ -23,7 +23,7 @@ def duration(text: str) -> int:
 
 
 def number(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
-    """An option that takes a whole number, at least `low`."""
+    """Declare an integer option with the minimum `low`."""
     shown = default is not None
     return click.option(
         name, cls=Option, type=click.IntRange(min=low), metavar="N", default=default, show_default=shown, help=help
@@ -31,7 +31,7 @@ def number(name: str, *, help: str, default: int | None = None, low: int = 1) ->
 
 
 def length(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:
-    """An option that takes a length of time, and gives nanoseconds."""
+    """Declare a duration option, whose value is in nanoseconds."""
     shown = default is not None
     convert = _duration_or_zero if may_be_zero else duration
     return click.option(name, type=convert, metavar="TIME", default=default, show_default=shown, help=help)
@@ -42,7 +42,7 @@ def _duration_or_zero(text: str) -> int:
 
 
 def byte_count(text: str) -> int:
-    """The bytes of an amount of memory such as `500M` or `2G`; a bare number means bytes."""
+    """Parse a memory size such as `500M` or `2G` into bytes. A bare number means bytes."""
     number = text.strip().rstrip("kKMGTiB")
     unit = text.strip()[len(number) :].removesuffix("B").removesuffix("i").upper()
     try:
@@ -55,5 +55,5 @@ def byte_count(text: str) -> int:
 
 
 def size(name: str, *, help: str, default: str) -> Callable[[F], F]:
-    """An option that takes an amount of memory, and gives bytes."""
+    """Declare a memory size option, whose value is in bytes."""
     return click.option(name, type=byte_count, metavar="SIZE", default=default, show_default=True, help=help)

@@ -1,4 +1,4 @@
-"""Prints lines, and gives the exit code of a command whose output could not be written."""
+"""Prints lines, and adjusts the exit code if the output could not be written."""
 
 import sys
 from contextlib import suppress
@@ -9,7 +9,7 @@ from ..exit_codes import BAD_INPUT, worst
 
 
 def echo(text: str, *, err: bool = False) -> None:
-    """Print a line at once, to standard output or standard error."""
+    """Write a line to standard output or standard error, and flush it."""
     stream = sys.stderr if err else sys.stdout
     if stream is not None:
         stream.write(f"{text}\n")
@@ -17,7 +17,7 @@ def echo(text: str, *, err: bool = False) -> None:
 
 
 def unless_lost(code: int) -> int:
-    """The exit code, which is no pass if standard output could not be written: then the reason is told."""
+    """Return `code`. If standard output failed, report why, and return the worse of `code` and `BAD_INPUT`."""
     reason = lost()
     if not reason:
         return code

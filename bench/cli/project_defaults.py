@@ -22,9 +22,9 @@ TESTING: Final = ("run", "campaign")
 def defaults_for(
     name: str, arguments: Sequence[str], names: Collection[str], load: Callable[[str], click.Command]
 ) -> dict[str, object]:
-    """The defaults of the command `name`, by the names of its parameters. A note names those that are taken.
+    """Return the defaults of the command `name` by parameter name, and print a note that lists them.
 
-    `names` are all commands, and `load` loads one. Raises UsageError for a key or a value that is wrong.
+    `names` lists all commands, and `load` imports one. Raises UsageError for an invalid key or value.
     """
     path, table = project_table()
     if not table:
@@ -39,18 +39,18 @@ def defaults_for(
     if name not in TESTING:
         main = {key: value for key, value in main.items() if key in SHARED}
     if name == "run":
-        main.pop("for", None)  # It is the length of a campaign, and was before `run` had this option.
-    offered = {key: value for key, value in {**main, **own}.items() if key in options}
-    taken = _not_overridden(offered, options, name, arguments)
-    defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in taken.items()}
-    is_quiet = taken.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
-    if taken and not (is_quiet and taken.keys() <= {*HARMLESS}):
-        echo(_note(path, taken), err=True)
+        main.pop("for", None)  # In the main table this sets a campaign's duration. It predates `run --for`.
+    applicable = {key: value for key, value in {**main, **own}.items() if key in options}
+    applied = _not_overridden(applicable, options, name, arguments)
+    defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in applied.items()}
+    is_quiet = applied.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
+    if applied and not (is_quiet and applied.keys() <= {*HARMLESS}):
+        echo(_note(path, applied), err=True)
     return defaults
 
 
 def isolation(command: F) -> F:
-    """The option that ignores defaults. `defaults_for` looks for it before the command line is parsed."""
+    """Add `--isolated` to a command. `defaults_for` looks for it before the command line is parsed."""
     return click.option(
         ISOLATED,
         is_flag=True,
@@ -67,12 +67,12 @@ def _not_overridden(
         flags |= {"--seeds", "--for"}
     if ISOLATED in flags or (name == "campaign" and any(word.lower().endswith(".toml") for word in arguments)):
         defaults = {key: value for key, value in defaults.items() if key in HARMLESS}
-    given = {key for key in defaults if not flags.isdisjoint((*options[key].opts, *options[key].secondary_opts))}
-    return {key: value for key, value in defaults.items() if key not in given}
+    overridden = {key for key in defaults if not flags.isdisjoint((*options[key].opts, *options[key].secondary_opts))}
+    return {key: value for key, value in defaults.items() if key not in overridden}
 
 
 def _note(path: str, defaults: Mapping[str, Any]) -> str:
-    import json  # A small check does without it.
+    import json  # Imported here for faster startup.
 
     from splitbrain.reports.formatting.text import printable
 
@@ -81,14 +81,14 @@ def _note(path: str, defaults: Mapping[str, Any]) -> str:
 
 
 def _options(command: click.Command) -> dict[str, click.Parameter]:
-    """The options by their keys. An argument that is called like a shared option, as that of `serve`, counts too."""
-    found: dict[str, click.Parameter] = {}
+    """Map configuration keys to options, including arguments named like a shared option, as in `serve`."""
+    by_key: dict[str, click.Parameter] = {}
     for each in command.params:
         if isinstance(each, click.Option):
-            found |= {flag[2:]: each for flag in each.opts if flag.startswith("--") and flag != ISOLATED}
+            by_key |= {flag[2:]: each for flag in each.opts if flag.startswith("--") and flag != ISOLATED}
         elif (key := str(each.name).replace("_", "-")) in SHARED:
-            found[key] = each
-    return found
+            by_key[key] = each
+    return by_key
 
 
 def _require_known(keys: Iterable[str], known: Collection[str], where: str, tables: Collection[str] = ()) -> None:
@@ -102,7 +102,7 @@ def _require_known(keys: Iterable[str], known: Collection[str], where: str, tabl
 
 
 def _value(option: click.Parameter, key: str, value: Any, path: str) -> object:
-    """The value as the command line would have it."""
+    """Validate a TOML value, and convert it to its command-line form."""
     if isinstance(option, click.Option) and option.is_flag:
         if not isinstance(value, bool):
             raise UsageError(f"{path}: {key} is {value!r}: expected true or false")
@@ -125,7 +125,7 @@ def _value(option: click.Parameter, key: str, value: Any, path: str) -> object:
 
 
 def _from_folder(folder: str, option: click.Parameter, word: str) -> str:
-    """A relative path starts at the folder of `pyproject.toml`."""
+    """Resolve the relative paths in an option's value against the folder of `pyproject.toml`."""
     if isinstance(option.type, click.Path):
         return os.path.relpath(os.path.join(folder, word))
     match option.name:

@@ -1,4 +1,4 @@
-"""A recorded run as it is here and now: it may have been copied, and its user's files may be elsewhere or changed."""
+"""Adapts a saved run to the current environment: it may have been copied, and project files may have changed."""
 
 import os
 import sys
@@ -29,7 +29,7 @@ from ..time_budget import TimeBudget
 
 
 def recorded_here(directory: Path) -> StoredTest:
-    """The test of a run directory, with paths that lead from the working directory to the user's files.
+    """Read a run's test, and adjust its project paths for the current working directory.
 
     Raises RunDirectoryError if it cannot be read.
     """
@@ -80,7 +80,7 @@ def in_bundle(directory: Path) -> Iterator[StoredTest]:
 
 
 def repeated(test: Test, path: Path, allowance: TimeBudget, progress: Callable[[Progress], None]) -> RunResult:
-    """A repeat of a stored run, with which shrinking begins. Raises OutOfTime, and as `run` does."""
+    """Rerun a saved run before shrinking it. Raises OutOfTime, or any error that `run` raises."""
     results = read_results(path)
     of_all = f"the run had {results.operations:,}; " if results and results.operations else ""
 
@@ -93,7 +93,7 @@ def repeated(test: Test, path: Path, allowance: TimeBudget, progress: Callable[[
 
 
 def with_present_command(results: Results, directory: Path) -> Results:
-    """The results with a command that works when it is pasted here, and with a promise that it keeps."""
+    """Adjust the reproduction command to work here, and qualify its description if project files have changed."""
     record, recorded = results.record, recorded_here(directory)
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
@@ -104,7 +104,7 @@ def with_present_command(results: Results, directory: Path) -> Results:
 
 
 def original_directory(paths: Sequence[str], directory: Path) -> str | None:
-    """The folder from which the recorded paths lead to files: this one, or one above the run or above this one."""
+    """Find the folder where all recorded paths exist: the working directory, or an ancestor of it or of the run."""
     if not paths:
         return None
     for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents):
@@ -116,18 +116,19 @@ def original_directory(paths: Sequence[str], directory: Path) -> str | None:
 def _command(stored: str, recorded: StoredTest, directory: Path) -> str:
     if stored.startswith("splitbrain replay "):
         return replay_command(directory)
-    if "splitbrain run " not in stored:  # a probe, a case of a lab, or a line of Python
+    if "splitbrain run " not in stored:  # A probe, a lab case, or Python code.
         return stored
     test = recorded.test
     is_elsewhere = not all(map(os.path.isfile, recorded.provenance.paths))
     draws_other_faults = test.planner != PLANNER and " --planner " not in stored
-    if is_elsewhere or draws_other_faults or is_plan(test.faults):  # The run has its plan, whose file may have changed.
+    # Replay the stored fault schedule, because its source file may have changed.
+    if is_elsewhere or draws_other_faults or is_plan(test.faults):
         return replay_command(directory)
     return f"{stored} {ISOLATED}" if changes_tests() and not stored.endswith(ISOLATED) else stored
 
 
 def _restore_python_path(recorded: str) -> None:
-    """Give this process and its servers the recorded PYTHONPATH, if the user has set none and its folders are here."""
+    """Restore the recorded PYTHONPATH for this process and its servers, if it is unset and its folders exist."""
     folders = recorded.split(os.pathsep)
     if "PYTHONPATH" not in os.environ and all(map(os.path.exists, filter(None, folders))) and any(folders):
         os.environ["PYTHONPATH"] = recorded
@@ -135,7 +136,7 @@ def _restore_python_path(recorded: str) -> None:
 
 
 def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
-    """The name of a system or workload. If it is that of a module which cannot be imported here, it can afterwards."""
+    """Adjust a system or workload name for this directory. Extend `sys.path` if its module is not importable."""
     module = name.rpartition(":")[0]
     if not module:
         return path_from(origin, name) if "." in name else name

@@ -1,4 +1,4 @@
-"""Writes the files that sum up many tests, such as JUnit XML."""
+"""Writes summary files, such as JUnit XML."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -16,7 +16,7 @@ WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)
 
 
 def require_folder(path: Path | None) -> None:
-    """Raises UsageError if the file has no folder. The user should learn this before hours of tests."""
+    """Raise UsageError if the file's folder is missing, so that the user finds out before hours of testing."""
     if path is not None and not path.parent.is_dir():
         raise UsageError(f"{path}: there is no directory {path.parent}")
 

@@ -112,22 +112,24 @@ def command(
         _announce_services(test)
     elif note := runtime_kind_for(test).machine_note():
         announce(f"note: {note}")
-    drawn = " (chosen at random)" if seed is None else ""
+    seed_note = " (chosen at random)" if seed is None else ""
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
-        result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
+        result = run_one(
+            test, runs_dir, seed_note, requested.budget, requested.pcap, requested.keep_data, shrink_seconds
+        )
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds, until_failure, time_limit)
     keep_failing(lambda: series.has_failed or series.tally.failures)
-    kept = run_many(requested.job(test), series, drawn)
+    last_failure = run_many(requested.job(test), series, seed_note)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
-        with VerdictGuard("its explanation") as aftermath:
+        with VerdictGuard("its explanation") as guard:
             series.introduce(series.failure)
             directory = Path(series.failure.directory)
-            failure = explain_run(directory, shrink_seconds, events=False, result=kept)[1]()
-        if aftermath.notes:
-            show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
+            failure = explain_run(directory, shrink_seconds, events=False, result=last_failure)[1]()
+        if guard.notes:
+            show([*row_lines(replace(series.failure, warnings=guard.notes))])
     with INTERRUPTS.held():
         interrupted = series.failure is None and not series.is_complete
         show([last_line(series.tally, series.seconds, interrupted=interrupted)])
@@ -137,14 +139,14 @@ def command(
 
 
 def _announce_services(test: Test) -> None:
-    """Say what each service runs, and which keys are not applied. That may also be why a start fails."""
+    """Print each service's program and the ignored Compose keys, which may also explain a failed start."""
     application = catalogue.system(test.system, test.world, test.workload, test.options)
     for limit in application.fault_model.note.split("; "):
         announce(f"note: {limit}")
 
 
 def _junit(name: str, tally: Tally, interrupted: bool) -> str:
-    """Unlike a campaign, a series does not pass with a single inconclusive run."""
+    """Render JUnit XML. Unlike in a campaign, even one inconclusive run prevents a pass."""
     causes = causes_of(tally, _place_of)
     objection = "a run was inconclusive" if any(cause.is_inconclusive for cause in causes) else ""
     return junit_of(name, Triage(tally, causes, objection=objection), interrupted=interrupted)
@@ -157,7 +159,7 @@ def _place_of(row: ResultRow) -> Path | None:
 def run_one(
     test: Test, runs: Path, drawn: str, budget: Budget, pcap: bool, keep_data: bool, shrink_seconds: float = 0.0
 ) -> RunResult:
-    """Run a test, keep it, and show it."""
+    """Run a test, save it, and print the result."""
     label = f"{catalogue.declared_name(test.system)}, seed {test.seed}{drawn}"
     announce(f"running {label}")
     where = run_path(runs, CAMPAIGN, test)
@@ -167,16 +169,16 @@ def run_one(
 
 
 def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
-    """Run a test with the seeds of the series, and keep the runs that do not pass. Returns `last_failure`."""
+    """Run every seed of the series, save the runs that do not pass, and return `Search.last_failure`."""
     name = series.tally.name_of(job.test.system)
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
     announce(f"running {name}{extent} seeds starting at {job.test.seed}{drawn}")
     search = None
-    aftermath = VerdictGuard("the search", lambda: series.tally.failures)
-    with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):
+    guard = VerdictGuard("the search", lambda: series.tally.failures)
+    with reporter(name) as progress, guard, suppress(KeyboardInterrupt):
         search = Search(job, series, CAMPAIGN, progress, jobs())
         search.run()
     with INTERRUPTS.held():
         series.close()
-        show([Line(f"note: {text}", "unsure") for text in aftermath.notes])
+        show([Line(f"note: {text}", "unsure") for text in guard.notes])
     return None if search is None else search.last_failure

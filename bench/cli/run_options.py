@@ -30,7 +30,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 @dataclass(frozen=True)
 class RunOptions:
-    """The tests that the options ask for, whatever their systems and seeds."""
+    """The parsed test options, apart from the system and the seed."""
 
     fields: Mapping[str, Any]
     availability: str | None
@@ -40,7 +40,7 @@ class RunOptions:
     coverage: bool = False
 
     def test(self, system: str, seed: int) -> Test:
-        """The test of that system and seed. Raises UsageError, ContractError if there can be none."""
+        """Build and validate the test for a system and seed. Raises UsageError or ContractError."""
         fields = {name: value for name, value in self.fields.items() if value not in (None, ())}
         if "faults" in fields:
             fields["faults"] = _merged_faults(fields["faults"])
@@ -61,11 +61,11 @@ class RunOptions:
         tested, _ = resolve(test)
         deployment = deploy(tested, test)
         test = scheduled(test, deployment)
-        families(test, tested, deployment, kind_of(tested, test))  # whether they are tolerated
+        families(test, tested, deployment, kind_of(tested, test))  # Raises if a fault is outside the fault model.
         return test
 
     def job(self, test: Test) -> Job:
-        """The test as work for a process, with what else is asked for."""
+        """Wrap the test in a job, with the checker limits and recording options."""
         budget = (self.budget.seconds, self.budget.configurations, self.budget.bytes)
         if self.coverage:
             from ..campaign.execution.code_coverage import require_traceable  # coverage.py is slow to load
@@ -78,7 +78,7 @@ class RunOptions:
 
 
 def run_options(command: F) -> F:
-    """Adds the options that say what a test is to a command, which gets them as `requested`."""
+    """Add the test options to a command, which receives them as `requested`."""
 
     @wraps(command)
     def combined(
@@ -112,7 +112,7 @@ def client_options(command: F) -> F:
 
 
 def _option(name: str, option: Option) -> Callable[[F], F]:
-    """The field of that name on the command line."""
+    """Declare the command-line option for a field of `Test`."""
     flags = option.flags or (f"--{name.replace('_', '-')}",)
     if option.convert in (arguments.count, arguments.planner):
         return number(*flags, help=option.help)
@@ -164,7 +164,7 @@ def _merged_faults(values: Sequence[str]) -> str:
 
 
 def _pair(text: str, name: str = "") -> tuple[str, str]:
-    """The two sides of `name=value`. Where a name is given, a value alone will do."""
+    """Split `name=value`. If a default `name` is passed, a bare value is accepted too."""
     before, sign, after = text.partition("=")
     if not sign and name:
         return name, text

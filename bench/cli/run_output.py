@@ -1,4 +1,4 @@
-"""Runs one test, shrinks it if it fails, and shows it as briefly or as fully as the user wants."""
+"""Runs one test, shrinks it if it fails, and prints the result at the chosen verbosity."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -52,30 +52,30 @@ def run_and_show(
     shrink_seconds: float = 0.0,
     latest_in: Path | None = None,
 ) -> RunResult:
-    """Run a test, and show it.
+    """Run a test, save it in `place`, and print the result.
 
-    The run becomes the latest one in the folder `latest_in` before it is shrunk, which may take long.
-    With `-v`, the verdict is printed as soon as it is known. Otherwise a simulated failure is announced then.
-    After the verdict neither Ctrl-C nor a reader that has gone away changes the result.
+    The `latest` link in `latest_in` is updated before shrinking, which can be slow. With `-v`, the verdict is printed
+    as soon as it is known. Otherwise only a simulated failure is announced early. Once there is a verdict, neither
+    Ctrl-C nor a closed pipe changes it.
     """
-    told: list[RunResult] = []
-    failed: list[OSError] = []
+    reported: list[RunResult] = []
+    write_errors: list[OSError] = []
     verbose = verbosity() == "verbose"
 
-    keep_failing(lambda: any(each.found_by for each in told))
+    keep_failing(lambda: any(each.found_by for each in reported))
 
     def tell(result: RunResult) -> None:
-        if not told and verbose:
+        if not reported and verbose:
             try:
                 with progress.silent():
                     show([headline(result.record)])
             except OSError as error:
-                failed.append(error)
-        elif not told and result.found_by and runtime_kind_for(test).repeatable:
+                write_errors.append(error)
+        elif not reported and result.found_by and runtime_kind_for(test).repeatable:
             with progress.silent():
                 announce(failure_notice(test.seed, result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
-        told.append(result)
+        reported.append(result)
 
     with reporter(label) as progress:
         try:
@@ -91,20 +91,20 @@ def run_and_show(
                 trials=not shrink_seconds,
             )
         except KeyboardInterrupt:
-            if not told:
+            if not reported:
                 raise
-            result, shrink_seconds = told[-1], 0.0
+            result, shrink_seconds = reported[-1], 0.0
         if latest_in is not None:
             with INTERRUPTS.held():
                 link_latest(latest_in, result.directory)
         smallest, remarks = None, list[Line]()
-        whole = not (result.interrupted or result.unwritten)
-        can_shrink = result.found_by and whole and runtime_kind_for(test).repeatable
-        if shrink_seconds and can_shrink and result.directory is not None and not failed:
+        is_complete = not (result.interrupted or result.unwritten)
+        can_shrink = result.found_by and is_complete and runtime_kind_for(test).repeatable
+        if shrink_seconds and can_shrink and result.directory is not None and not write_errors:
             smallest, remarks = shrunk(result, result.directory, TimeBudget(shrink_seconds), progress)
             remarks += kept_second_failures(result.directory)
-    if failed:
-        raise failed[0]
+    if write_errors:
+        raise write_errors[0]
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
         remarks += (*_losses(result), *stale_read_hint(test, results.violation))
@@ -180,36 +180,36 @@ def report_lines(record: RunRecord, directory: Path | None) -> list[Line]:
 def shrunk(
     result: RunResult, directory: Path, allowance: TimeBudget, progress: Reporter
 ) -> tuple[CheckedRun | None, list[Line]]:
-    """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
-    from ..shrinking.stored_run import shrink_and_save  # A valid run does without it.
+    """Shrink a failed run. Return the shrunk run, if any, and notes for the user if shrinking did not finish."""
+    from ..shrinking.stored_run import shrink_and_save  # Valid runs do not need this import.
 
     small, finished, investigation = None, False, Investigation(allowance, progress)
-    with VerdictGuard("shrinking") as aftermath:
+    with VerdictGuard("shrinking") as guard:
         try:
             small, finished = shrink_and_save(result, directory, investigation, jobs())
         finally:
             investigation.other_failures(result, directory)
-    if aftermath.notes and not aftermath.interrupted:
-        return None, [Line(f"note: {text}", "unsure") for text in aftermath.notes]
+    if guard.notes and not guard.interrupted:
+        return None, [Line(f"note: {text}", "unsure") for text in guard.notes]
     smallest = None if small is None else CheckedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [shrink_hint(result.test, directory, is_begun=small is not None)]
 
 
 def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
-    """The command that shrinks a run without a time limit. `is_begun` says that a smaller run was found already."""
+    """Suggest `splitbrain shrink`, which has no time limit. `is_begun` is true if a smaller run was already found."""
     stopped = "Shrinking stopped early. To finish it"
     advice = "To shrink it, which may take minutes" if runtime_kind_for(test).costly and not is_begun else stopped
     return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
-    """The line that names `splitbrain explain`, if that command has more to show."""
+    """Suggest `splitbrain explain` if the run has trace events."""
     has_events = record.story is not None and record.story.events
     return [Line(f"Details: {replay_command(directory, 'explain')}", "dim")] if has_events else []
 
 
 def _losses(result: RunResult) -> list[Line]:
-    """The notes that the files of a run are not complete."""
+    """Return notes about the run's missing or incomplete files."""
     cut_short = ("interrupted; the verdict holds",) if result.interrupted and result.directory else ()
     return [Line(f"note: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
 
@@ -224,12 +224,12 @@ def _next_steps(result: RunResult) -> list[Line]:
         return [Line(f"The partial history is saved; check it with: {command}", "strong")]
     if not (result.directory / REPORT).exists():
         return [Line(f"History: {history}", "dim")]
-    beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
+    artifacts = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
     if (result.directory / CAPTURE).is_file():
-        beside.append(("Packets", CAPTURE))
+        artifacts.append(("Packets", CAPTURE))
     if runtime_kind_for(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
-        beside.append(("Logs", LOGS))
-    more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
+        artifacts.append(("Logs", LOGS))
+    more = (Line(f"{label}: {shown_path(result.directory / name)}", "dim") for label, name in artifacts)
     return [*simulator_hint(result.test, result.record), *more, *_packet_hints(result.record)]
 
 

@@ -32,15 +32,15 @@ from .terminal import announce, show
 from .verbosity import verbosity
 
 LISTED: Final = {True: 8, False: 3}
-"""How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
+"""The maximum number of seeds listed without `-v`: failed (True), and otherwise not passed (False)."""
 REPEATS: Final = "Rerunning to find which fault causes this failure (the key may change). Ctrl-C keeps the failure."
 
 
 class Series:
-    """Shows the results of tests in the order of their seeds, whichever test ends first.
+    """Prints results in seed order, regardless of the order in which runs finish.
 
-    Valid tests are only counted, unless the user wants details. With `until_failure`, `failure` is the first test that
-    failed, and `has_failed` is set as soon as any test has failed, so that no further test begins.
+    Valid runs are only counted, except with `-v`. With `until_failure`, `failure` is the failed run with the lowest
+    seed. `has_failed` is set as soon as any run fails, so that no new run starts.
     """
 
     def __init__(
@@ -63,7 +63,6 @@ class Series:
 
     @property
     def count(self) -> int:
-        """The number of tests that were counted."""
         return self.tally.count
 
     @property
@@ -82,9 +81,9 @@ class Series:
         return worst([*self.tally.codes, *([] if self.is_complete else [NOT_A_PASS])])
 
     def tell(self, row: ResultRow) -> None:
-        """Take a test that is over, and show it as soon as all before it were. Raises ContractError if none starts."""
+        """Buffer a result until all earlier seeds are shown. Raises ContractError if the first run did not start."""
         if row.grade == NOT_STARTED and row.number == 0:
-            raise ContractError(row.sentence)  # It has never started, so it will not with the next seed.
+            raise ContractError(row.sentence)  # The next seed would not start either.
         self._early[row.number] = row
         self.has_failed |= self.until_failure and row.exit_code == INVALID
         while self.count in self._early:
@@ -103,7 +102,7 @@ class Series:
                 announce(text)
 
     def close(self) -> None:
-        """Show those that were over before one that never was, and how many there were of each grade."""
+        """Print the results that are still buffered behind an unfinished run, and then the totals."""
         for _, row in sorted(self._early.items()):
             self._show(row)
         self._print(self._campaign_hint())
@@ -117,7 +116,7 @@ class Series:
         if self.failure is None or self.tally.coverage:
             self._print([*totals_table(self.tally), *totals(self.tally)])
         else:
-            self._print([replace(line, tone="dim") for line in excuse_lines(self.tally)])  # They are of other seeds.
+            self._print([replace(line, tone="dim") for line in excuse_lines(self.tally)])  # From other seeds.
         if self._unpassed[True] and self.failure is None:
             self._print([command_line("Inspect", f"splitbrain show latest{elsewhere}")])
 
@@ -155,7 +154,7 @@ class Series:
         is_foretold = self._foretold is not None and self._foretold.number == row.number
         if listed or row.is_doubted:
             self._print(list(row_lines(row)))
-        elif row is self.failure and not is_foretold:  # Its story follows after shrinking, which takes seconds.
+        elif row is self.failure and not is_foretold:  # Its trace follows after shrinking, which takes seconds.
             announce(failure_notice(row.seed, row.found_by))
 
     def _print(self, lines: list[Line]) -> None:

@@ -100,19 +100,19 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         shrunk = shrinking.search(jobs(), tell)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
             shrinking.smallest = renumbered(shrunk.result, investigation)
-    where = run_path(runs_dir, CAMPAIGN, shrinking.smallest.test)
+    target = run_path(runs_dir, CAMPAIGN, shrinking.smallest.test)
     if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
         result = replace(before, directory=path)
     elif shrunk.interrupted or shrinking.smallest.interrupted:
-        result = _stored(shrinking, where)
+        result = _stored(shrinking, target)
     else:
-        again = shrinking.recording(where, minimal=shrunk.minimal)
+        again = shrinking.recording(target, minimal=shrunk.minimal)
         label = "rerunning the shrunk run (Ctrl-C keeps it)"
-        rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again)
+        rerun = partial(run_and_show, shrinking.smallest.test, target, label, budget=budget, recording=again)
         saved = investigation.save(shrinking.smallest, rerun)
         if isinstance(saved, NotSaved):
             show([Line("The rerun had a different result. The shrunk run that failed:")])
-            saved = _stored(shrinking, where)
+            saved = _stored(shrinking, target)
         result = saved
     original = shrinking.checkpoint.original or before.test
     if result.directory is not None and result.directory != path:
@@ -132,7 +132,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
 
 
 def _teller(progress: Reporter) -> Callable[[RunResult], None]:
-    """A function that announces each new size of a run of real servers."""
+    """Return a callback that announces each new size while a run of external servers is shrunk."""
     announced: set[str] = set()
 
     def tell(result: RunResult) -> None:
@@ -144,34 +144,34 @@ def _teller(progress: Reporter) -> Callable[[RunResult], None]:
     return tell
 
 
-def _stored(shrinking: Shrinking, where: Path) -> RunResult:
-    """Keep and show the smallest run without a repeat."""
-    result = shrinking.store(where)
+def _stored(shrinking: Shrinking, directory: Path) -> RunResult:
+    """Save and print the smallest run without rerunning it."""
+    result = shrinking.store(directory)
     show(brief(results_of(result.record, result.history, result.verdicts), None, (), result.directory))
     return result
 
 
 def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
-    """Keep what proves the violation of a run in real time, and show it."""
+    """Reduce a real-time run's history to a counterexample, and save and print it."""
     history = load(path / HISTORY)
     _, workload = resolve(test)
     with reporter(f"shrinking the history of {test.system}") as progress:
         progress(Progress("judging", 0, len(history)))
-        *_, judged = check_in_stages(history, workload.checkers, budget, requested=True)
-    small = smallest(judged.verdicts)
+        *_, checked = check_in_stages(history, workload.checkers, budget, requested=True)
+    small = smallest(checked.verdicts)
     if small is None:
-        found = "; ".join(verdict.reason for verdict in judged.verdicts)
-        raise UsageError(f"{shown_path(path)}: the history has no small counterexample: {found}")
-    where = runs / CAMPAIGN / f"{path.resolve().name}.jsonl"
+        reasons = "; ".join(verdict.reason for verdict in checked.verdicts)
+        raise UsageError(f"{shown_path(path)}: the history has no small counterexample: {reasons}")
+    target = runs / CAMPAIGN / f"{path.resolve().name}.jsonl"
     try:
-        where.parent.mkdir(parents=True, exist_ok=True)
+        target.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise UsageError(f"{where.parent}: cannot be written: {error.strerror}") from None
-    save(small, where)
-    show([Line(line) for verdict in judged.verdicts for line in explain(verdict, history)])
-    what = f"Reduced the history from {len(history):,} to {len(small):,} operations. Only simulated runs are rerun."
-    show([Line(""), Line(what, "strong", verdict=True), Line(f"History: {shown_path(where)}", "dim")])
-    files = {"recorded": shown_path(path), "history": shown_path(where)}
+        raise UsageError(f"{target.parent}: cannot be written: {error.strerror}") from None
+    save(small, target)
+    show([Line(line) for verdict in checked.verdicts for line in explain(verdict, history)])
+    text = f"Reduced the history from {len(history):,} to {len(small):,} operations. Only simulated runs are rerun."
+    show([Line(""), Line(text, "strong", verdict=True), Line(f"History: {shown_path(target)}", "dim")])
+    files = {"recorded": shown_path(path), "history": shown_path(target)}
     grade = {"grade": "invalid", "verdict": "invalid"}
     return INVALID, lambda: {"kind": "history", **grade, "operations": len(small), **files}
 
@@ -184,7 +184,7 @@ def _progress(result: RunResult) -> str:
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
-    """How much smaller the test has become."""
+    """Summarize the size reduction and the number of shrink attempts."""
     small, recorded = size_of(after), size_of(before)
     return f"{'Not shrunk' if small == recorded else shrinkage(small, recorded)}, after {pluralize(runs, 'run')}"
 

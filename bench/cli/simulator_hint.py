@@ -17,7 +17,7 @@ from ..runtimes.registry import runtime_kind_for
 
 
 def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
-    """The line with the command that searches for the failure there, if the simulator accepts the test."""
+    """Return the command that searches for this failure in simulated mode, if the simulator supports the test."""
     if exit_code_for(record.grade) != INVALID or test.remote is not None or not runtime_kind_for(test).can_be_simulated:
         return []
     simulated = replace(test, world="simulated", network="loopback")

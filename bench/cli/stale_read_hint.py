@@ -18,7 +18,7 @@ from ..runner.replay_command import command
 
 
 def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
-    """The line with the command for that search, if clients ask several servers and the system serves the workload."""
+    """Return the command for that search, if clients use several servers and the system supports the workload."""
     if violation is None or violation.kind not in MAYBE_STALE or test.requests:
         return []
     options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))

@@ -18,13 +18,13 @@ from .terminal import reporter, show, shown_path
 
 
 def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str, *, pcap: bool) -> Output:
-    """Repeat the recorded run up to a time (nanoseconds), and show the files that are kept `beside` its replays."""
+    """Replay a run until `time` (nanoseconds), save a snapshot next to the path `beside`, and list its files."""
     folder = beside.with_name(f"{beside.name}-at-{time / SECOND:.9f}".rstrip("0").rstrip(".") + "s")
     with reporter(label) as progress:
         snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), time, folder, progress, pcap=pcap)
     before = {each.index: each for each in RunObservation.stored(recorded).operations}
-    answered = [each for each in snapshot.history.operations if each.outcome == "ok"]
-    is_same = all(before.get(each.index) == each for each in answered)
+    succeeded = [each for each in snapshot.history.operations if each.outcome == "ok"]
+    is_same = all(before.get(each.index) == each for each in succeeded)
     show(list(_lines(snapshot, folder, time, is_same=is_same)))
     return 0, lambda: {
         "kind": "snapshot",
@@ -37,8 +37,8 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
     }
 
 
-def _lines(snapshot: Snapshot, folder: Path, asked: int, *, is_same: bool) -> Iterator[Line]:
-    why = ", when the servers had recovered from the faults" * (snapshot.time > asked)
+def _lines(snapshot: Snapshot, folder: Path, requested_time: int, *, is_same: bool) -> Iterator[Line]:
+    why = ", when the servers had recovered from the faults" * (snapshot.time > requested_time)
     yield Line(f"Stopped at {TimeFormat(digits=4).at(snapshot.time)}{why}.", "strong", verdict=True)
     if not is_same:
         yield Line(
@@ -49,6 +49,6 @@ def _lines(snapshot: Snapshot, folder: Path, asked: int, *, is_same: bool) -> It
         yield Line(f"Down at that time: {' '.join(snapshot.down)}")
     for core in snapshot.cores:
         yield Line(f"  {shlex.join(('gdb', core.program, shown_path(core.path)))}", "command")
-    for what, name in (("Data", DATA), ("Logs", LOGS), ("Packets", CAPTURE)):
+    for label, name in (("Data", DATA), ("Logs", LOGS), ("Packets", CAPTURE)):
         if (folder / name).exists():
-            yield Line(f"{what}: {shown_path(folder / name)}", "dim")
+            yield Line(f"{label}: {shown_path(folder / name)}", "dim")

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 LIVE_EVERY = 0.1
 """Seconds between two updates of the progress on a terminal."""
 PLAIN_EVERY = {"verbose": (1.0, 10.0), "normal": (60.0, 600.0), "quiet": (60.0, 600.0)}
-"""Seconds between two lines of progress in a file: at first, and at most. They grow, so that logs stay short."""
+"""The initial and maximum seconds between progress lines in a file. The interval grows, to keep logs short."""
 
 COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
-"""Variables that say that a file is to be written like a terminal."""
+"""Environment variables that force terminal-style output."""
 
 ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
 
@@ -39,11 +39,11 @@ RUNNING = {
     "away": "checking availability",
     "final": "running final operations",
 }
-"""The phases in which clients ask."""
+"""Labels for the phases in which clients send requests."""
 
 
 class Status:
-    """One line on stderr that says how far it is: in place on a terminal, else each time a new one."""
+    """A progress line on stderr. It is updated in place on a terminal; elsewhere each update is a new line."""
 
     def __init__(self) -> None:
         self._console = None
@@ -59,7 +59,7 @@ class Status:
         return self._console is not None and self._console.is_terminal
 
     def say(self, text: str) -> None:
-        """Show this from now on."""
+        """Set the progress text."""
         if self._quiet:
             return
         if not self.in_place:
@@ -74,7 +74,7 @@ class Status:
         self._live.update(Text(printable(text), style="dim"), refresh=True)
 
     def clear(self) -> None:
-        """Make place for something else; on a terminal the line disappears."""
+        """Erase the progress line from a terminal."""
         live, self._live = self._live, None
         if live is not None:
             live.stop()
@@ -93,10 +93,7 @@ class Status:
 
 
 class Reporter:
-    """Says what is being done, now and then: in place on a terminal, line by line elsewhere.
-
-    A thread of its own does that, so that the user hears something even while one step takes long.
-    """
+    """Displays a run's progress periodically. A background thread keeps the updates coming during long steps."""
 
     def __init__(self, label: str) -> None:
         self.label = label
@@ -110,8 +107,8 @@ class Reporter:
         self._thread.start()
 
     def __call__(self, progress: "Progress") -> None:
-        """Take in how far the run is, to be shown when it is time."""
-        if progress.waits.startswith(("warning: ", "note: ")):  # it is needed before the run, so it stays on the screen
+        """Record the progress for the next update."""
+        if progress.waits.startswith(("warning: ", "note: ")):  # Print these immediately and permanently.
             with self.silent():
                 echo(printable(progress.waits), err=True)
             return
@@ -121,13 +118,13 @@ class Reporter:
 
     @contextmanager
     def silent(self) -> Iterator[None]:
-        """Show no progress in this block, in which something else is printed."""
+        """Suspend progress updates while the block prints other output."""
         with self._lock:
             self._status.clear()
             yield
 
     def close(self) -> None:
-        """Say no more; the last line on a terminal disappears."""
+        """Stop the updates, and clear the progress line."""
         self._over.set()
         self._thread.join()
         self._status.clear()
@@ -155,16 +152,16 @@ class Reporter:
 
 @contextmanager
 def reporter(label: str) -> Iterator[Reporter]:
-    """A reporter; its last line on a terminal disappears at the end."""
-    made = Reporter(label)
+    """Provide a `Reporter`, and close it on exit."""
+    progress = Reporter(label)
     try:
-        yield made
+        yield progress
     finally:
-        made.close()
+        progress.close()
 
 
 def announce(text: str) -> None:
-    """Say on standard error what begins now, unless the command is quiet."""
+    """Print a status message to standard error, unless the command is quiet."""
     if verbosity() != "quiet":
         line = Line(printable(text), "strong")
         parts = folded(line) if sys.stderr is not None and sys.stderr.isatty() else [line]
@@ -172,7 +169,7 @@ def announce(text: str) -> None:
 
 
 def show(lines: Sequence[Line]) -> None:
-    """Print lines to stdout: in colour and folded on a terminal, as they are elsewhere. `-q` prints only verdicts."""
+    """Print lines to stdout, coloured and wrapped on a terminal. With `-q`, print only verdicts."""
     quiet = verbosity() == "quiet"
     lines = [line for line in lines if line.verdict or not quiet]
     if not lines:
@@ -184,7 +181,7 @@ def show(lines: Sequence[Line]) -> None:
     if _is_usual_terminal():
         echo("\n".join(_coloured(part) for line in safe for part in folded(line)))
         return
-    from rich.console import Console  # which takes as long to load as a small check
+    from rich.console import Console  # This import takes as long as a small check.
 
     console = Console(highlight=False, soft_wrap=True)
     shown = [part for line in safe for part in folded(line)] if console.is_terminal else safe
@@ -192,7 +189,7 @@ def show(lines: Sequence[Line]) -> None:
 
 
 def _is_usual_terminal() -> bool:
-    """Whether the terminal certainly shows ANSI colours, and no variable asks for anything else."""
+    """Return whether the terminal is known to support ANSI colours, and no environment variable overrides that."""
     is_known = os.name == "posix" and os.environ.get("TERM", "").startswith(("xterm", "screen", "tmux"))
     return is_known and os.environ.keys().isdisjoint(("NO_COLOR", *COLOURS))
 
@@ -203,7 +200,7 @@ def _coloured(line: Line) -> str:
 
 
 def folded(line: Line) -> list[Line]:
-    """The line on as many lines as it needs, indented alike. A command stays one line, so that it can be copied."""
+    """Wrap a line to the terminal width, preserving its indent. Commands stay on one line, so they can be copied."""
     if len(line.text) <= width() or line.tone == "command":
         return [line]
     indent = " " * (len(line.text) - len(line.text.lstrip()))
@@ -219,7 +216,7 @@ def table_width() -> int:
 
 
 def width() -> int:
-    """How many columns text may take: those of the terminal, but no more than can be read well."""
-    from shutil import get_terminal_size  # which loads the modules of all kinds of archives
+    """Return the terminal width, clamped to a readable 40 to 120 columns."""
+    from shutil import get_terminal_size  # shutil is slow to import, because it loads the compression modules.
 
     return max(40, min(get_terminal_size().columns, 120))

@@ -1,4 +1,4 @@
-"""The options `-v` and `-q`, which say how much a command prints."""
+"""The `-v` and `-q` options."""
 
 from collections.abc import Callable
 from typing import Any, Final, Literal, TypeVar
@@ -12,14 +12,14 @@ _KEY: Final = "splitbrain.verbosity"
 
 
 def verbosity() -> Verbosity:
-    """How much the running command prints."""
+    """Return the current command's verbosity."""
     context = click.get_current_context(silent=True)
     chosen: Verbosity = "normal" if context is None else context.meta.get(_KEY, "normal")
     return chosen
 
 
 def verbosity_options(command: F) -> F:
-    """Adds `-v` and `-q` to a command. A flag on the command line wins over the environment and over defaults."""
+    """Add `-v` and `-q` to a command. A command-line flag overrides the environment and the defaults."""
     quiet = click.option(
         "-q", "--quiet", is_flag=True, expose_value=False, callback=_choose, help="Print only the verdict, in one line."
     )
@@ -37,4 +37,4 @@ def verbosity_options(command: F) -> F:
 
 def _choose(context: click.Context, option: click.Parameter, chosen: bool) -> None:
     if chosen:
-        context.meta.setdefault(_KEY, option.name)  # Click takes the flags of the command line first.
+        context.meta.setdefault(_KEY, option.name)  # Click processes command-line flags first.

@@ -95,7 +95,7 @@ def command(
 
 
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
-    """The test of each version, by a label that has the version which the program reports."""
+    """Return one test per binary, by a label that includes the program's reported version."""
     database = resolve(test)[0].database
     if database is None or not runtime_kind_for(test).abilities(test).local or not (programs := programs_of(database)):
         raise UsageError(
@@ -108,21 +108,23 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
         raise UsageError(f"--program: {test.system} has no program {name!r}: choose from {', '.join(programs)}")
     tests = {}
     for binary in binaries:
-        given, _, choice = binary.rpartition("=")
+        user_label, _, choice = binary.rpartition("=")
         path = Path(find({name: programs[name]}, {name: choice})[name])
-        beside = {other: str(path.with_name(other)) for other in programs if path.with_name(other).is_file()}
-        label = _label(given, versions({name: programs[name]}, {name: str(path)}).get(name, "")) or choice
+        siblings = {other: str(path.with_name(other)) for other in programs if path.with_name(other).is_file()}
+        label = _label(user_label, versions({name: programs[name]}, {name: str(path)}).get(name, "")) or choice
         if label in tests:
             raise UsageError(f"two versions are called {label}: name them, as in --binary patched={choice}")
-        tests[label] = replace(test, binaries=tuple(sorted({**dict(test.binaries), **beside, name: str(path)}.items())))
+        tests[label] = replace(
+            test, binaries=tuple(sorted({**dict(test.binaries), **siblings, name: str(path)}.items()))
+        )
     return tests
 
 
-def _label(given: str, reported: str) -> str:
-    found = re.search(r"\d+(\.\d+)+", reported)
-    if found is None:
-        return given
-    return found[0] if found[0].startswith(given) else f"{given} ({found[0]})"
+def _label(user_label: str, reported: str) -> str:
+    match = re.search(r"\d+(\.\d+)+", reported)
+    if match is None:
+        return user_label
+    return match[0] if match[0].startswith(user_label) else f"{user_label} ({match[0]})"
 
 
 def _failed_checks(path: Path) -> list[str]:
