@@ -34,7 +34,7 @@ class UnseenFailure:
 
 @dataclass(frozen=True)
 class Triage:
-    """The outcome of a campaign run or a multi-seed run. Only campaigns set the last three fields.
+    """The outcome of a campaign run or a multi-seed run. Only campaigns set `earlier` and `memory`.
 
     Attributes:
         causes: The failure groups that occurred.
