@@ -1,1 +1,1 @@
-"""Prepares a run, drives it through faults and heal, and sums up what happened."""
+"""Prepares a run, drives it through faults and recovery, and builds its record. Start at runner.py."""

@@ -46,14 +46,14 @@ class ChurnPlan(PlanKind):
     def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
         groups = deploy(system, test).groups
         if system.fault_model.traced:
-            course_class, contacts = ChurnController, contacts_of(test, system)
+            controller_class, contacts = ChurnController, contacts_of(test, system)
         else:  # Any server may respond, even if there are more servers than clients.
-            course_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
-        owed = PendingReads(reads_of(workload, calls), contacts)
-        requests = ChurnRequests(calls.faults, owed, plain_writes(calls), calls.reconfigure)
+            controller_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
+        pending_reads = PendingReads(reads_of(workload, calls), contacts)
+        requests = ChurnRequests(calls.faults, pending_reads, plain_writes(calls), calls.reconfigure)
         model = system.fault_model.among(groups)
-        course = course_class(test, plan, model, groups, requests)
-        return Steering(course, packets=course.count)
+        controller = controller_class(test, plan, model, groups, requests)
+        return Steering(controller, packets=controller.count)
 
     def describe(self, plan: Plan, scheduled: str) -> str:
         return f"quorum churn, {pluralize(len(plan.walk), 'step')}"

@@ -31,8 +31,8 @@ class CrashPointPlan(PlanKind):
         requests = CrashPointRequests(
             calls.faults, reads_of(workload, calls), pace, stream(test.seed, "workload", "pace")
         )
-        course = CrashPointController(test, plan.aim, system.fault_model, requests, first=len(plan.faults))
-        return Steering(course, aimer=course.aimer)
+        controller = CrashPointController(test, plan.aim, system.fault_model, requests, first=len(plan.faults))
+        return Steering(controller, aimer=controller.aimer)
 
     def describe(self, plan: Plan, scheduled: str) -> str:
         return "crash-point injection"

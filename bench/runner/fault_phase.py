@@ -37,27 +37,29 @@ from .requests.suspension import WhileStalling
 def fault_phase(
     test: Test, system: System, workload: Workload, calls: Calls, plan: Plan
 ) -> "tuple[FaultPhase, Generator]":
-    """The timeline of the faults, and the requests of clients meanwhile."""
+    """Build the fault phase, and the generator of the clients' requests during it."""
     if test.schedule and not test.rules.triggers_select_roles:
         plan = with_former_triggers(plan)
     outline = plan.outline
     pace, real_time = int(workload.pace(test) * outline.stretch), not kind_of(system, test).repeatable
     outages = Outages(test, plan.faults, outline, real_time=real_time)
-    staller = _staller(test, system, plan)
+    suspender = _staller(test, system, plan)
     kind = plan_kind(plan)
     guard = _key_guard(test, system, workload, calls) if kind.guards_keys else None
     if guard is not None and not is_users(test.workload):
         calls = replace(calls, faults=FreeKeys(guard, calls.faults))
     steering = kind.steering(test, system, workload, calls, plan)
-    watch: list[Action] = [Follow(steering.aimer if steering else None, staller)] if system.fault_model.traced else []
+    observers: list[Action] = (
+        [Follow(steering.aimer if steering else None, suspender)] if system.fault_model.traced else []
+    )
     if steering is not None:
         if steering.packets is not None:
-            watch.append(Listen(steering.packets))
-        phase = FaultPhase(plan, steering.course, PlanClock(outages, None), watch, guard)
+            observers.append(Listen(steering.packets))
+        phase = FaultPhase(plan, steering.course, PlanClock(outages, None), observers, guard)
         return phase, steering.course if guard is None else GuardReads(guard, steering.course)
-    if outline.scenarios:  # There is no schedule that would have to wait, so the plan's clock never stands.
-        course = _scenario_course(test, system, workload, calls, plan)
-        return FaultPhase(plan, course, PlanClock(outages, None)), Limit(test.operations, course)
+    if outline.scenarios:  # No timed faults have to wait, so the schedule clock never pauses.
+        controller = _scenario_course(test, system, workload, calls, plan)
+        return FaultPhase(plan, controller, PlanClock(outages, None)), Limit(test.operations, controller)
     requests = calls.faults
     if (last := outline.writes_until) and (reads := reads_of(workload, calls)):
         requests = OnlyReads(requests, reads, lambda: outages.finished >= last)
@@ -69,13 +71,13 @@ def fault_phase(
         requests = Stagger(pace, random, Limit(test.operations, requests), at_once=is_suite)
     if guard is not None:
         requests = Limit(test.operations, GuardReads(guard, requests))
-    if staller is not None and not plan.faults:
-        requests = WhileStalling(staller, requests)
+    if suspender is not None and not plan.faults:
+        requests = WhileStalling(suspender, requests)
     if outline.backs_off:
         requests = Backoff(requests)
     paced = real_time and not test.schedule and not system.fault_model.interval
     pacer = FaultPacer(int(workload.lasts(test) * outline.stretch), pace) if paced else None
-    phase = FaultPhase(plan, outages, PlanClock(outages, pacer), watch, guard)
+    phase = FaultPhase(plan, outages, PlanClock(outages, pacer), observers, guard)
     if test.is_counted or any(fault.outage for fault in plan.faults):
         return phase, Rationed(outages, requests)
     return phase, TimeLimit(outline.time, requests)
@@ -99,10 +101,10 @@ def _key_guard(test: Test, system: System, workload: Workload, calls: Calls) -> 
 
 
 def contacts_of(test: Test, system: System) -> list[str]:
-    """The server that each thread's client is given."""
+    """Return the server assigned to each thread's client."""
     groups = {} if system.database is None else system.database.groups
-    asked = [name for name, group in deploy(system, test).groups.items() if not groups or groups[group].clients]
-    return list(islice(cycle(asked), test.clients))
+    client_facing = [name for name, group in deploy(system, test).groups.items() if not groups or groups[group].clients]
+    return list(islice(cycle(client_facing), test.clients))
 
 
 def _scenario_course(test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> ScenarioController:
@@ -121,10 +123,14 @@ def _scenario_course(test: Test, system: System, workload: Workload, calls: Call
 
 
 class FaultPhase:
-    """Decides when to begin and end the faults of a plan. Times are nanoseconds of the world's clock.
+    """Decides when to start and end the faults of a plan. Times are nanoseconds on the runtime's clock.
 
-    `units` are the faults that have begun. `timeouts` are the longer timeouts of clients under the active faults, by
-    unit. `due_at` is when each fault was injected or armed. `first` are the actions with which the phase begins.
+    The phase begins with the actions in `first`.
+
+    Attributes:
+        units: The faults that have started, by id.
+        timeouts: The extended client timeout under each active fault that sets one, by id.
+        due_at: When each fault was injected or armed.
     """
 
     __slots__ = (
@@ -153,15 +159,15 @@ class FaultPhase:
             (each.begins, each.unit, each) for each in plan.faults if not (each.after_heal or each.in_outage)
         )
         self._due = [each for each in timed if each[1] not in plan.added]
-        """The faults to come, by the time of the plan."""
+        """A heap of the upcoming faults, by schedule time."""
         self._added = [each for each in timed if each[1] in plan.added]
-        """The same by the time of the world."""
+        """A heap of the faults in `plan.added`, whose times are on the runtime's clock."""
         self._armed: dict[int, Fault] = {}
         self._undo: list[tuple[int, int]] = []
         self._over = False
 
     def begin(self, now: int) -> None:
-        """The time 0 of the plan is now."""
+        """Make `now` time 0 of the schedule."""
         self.clock.begin(now)
         self.course.begin(now)
 
@@ -178,7 +184,7 @@ class FaultPhase:
 
     @property
     def left(self) -> frozenset[int]:
-        """The units that the run did not come to, or whose moment never came."""
+        """The ids of the faults that the run did not reach, or whose trigger never fired."""
         return frozenset({*self._left, *self._not_due_yet()} - self.units.keys())
 
     def next(self, now: int) -> list[Action]:
@@ -201,10 +207,10 @@ class FaultPhase:
         return actions
 
     def began(self, unit: Unit, now: int) -> list[Action]:
-        """A fault has begun. It is undone at once if it came too late to end with the others."""
+        """Record a started fault and schedule its end. Undo it immediately if the other faults were already ended."""
         fault = unit.fault
         self.units[fault.unit] = unit
-        self.due_at.setdefault(fault.unit, fault.begins)  # The course has chosen it, with a time of the world.
+        self.due_at.setdefault(fault.unit, fault.begins)  # A controller's own fault has a time on the runtime's clock.
         self._armed.pop(fault.unit, None)
         if fault.after_heal:
             return []  # It ends with its phase.
@@ -220,7 +226,6 @@ class FaultPhase:
         return []
 
     def ended(self, unit: int, now: int) -> None:
-        """A fault has ended."""
         self.timeouts.pop(unit, None)
         self.course.ended(unit, now)
         if self._guard is not None:
@@ -231,7 +236,7 @@ class FaultPhase:
         self.clock.succeeded(self._due[0][0] if self._due else None)
 
     def end(self) -> None:
-        """The heal begins: no further fault is due."""
+        """Cancel all pending faults, because recovery begins."""
         self._left.update(self._armed, self._not_due_yet())
         self.course.end()
         self._armed.clear()
@@ -249,7 +254,7 @@ class FaultPhase:
         return [unit for _, unit, _ in (*self._due, *self._added)]
 
     def _start(self, fault: Fault, now: int) -> list[Action]:
-        """The time of a fault has come."""
+        """Inject a due fault, arm its trigger, or pass an outage to the controller."""
         if fault.unit in self.units:
             return []  # Its trigger came while it was being disarmed.
         self.due_at[fault.unit] = now
@@ -265,7 +270,7 @@ class FaultPhase:
         return [Arm(fault)]
 
     def _interrupt(self) -> list[Action]:
-        """End the active faults. Those with a trigger are armed again when faults go on."""
+        """End the active faults. Armed faults are disarmed, and armed again when the schedule resumes."""
         actions: list[Action] = [*map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))]
         self._undo.clear()
         for fault in self._armed.values():

@@ -1,7 +1,7 @@
-"""Asks for service again after the heal, once for each fault with the moment `served`: during it, or after it.
+"""Plans the faults of the recovery phase (trigger `served`), and the liveness probes during or after each.
 
-With every server back, a replica that is stuck for good or a store that never fails over still serves. And a damaged
-disk shows only when its server starts again.
+With all servers up, clients are served even if one replica is permanently stuck or failover never works. Likewise, a
+damaged disk shows only when its server restarts.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -19,12 +19,12 @@ from .liveness import AnyClientProbes, Probes
 from .phase import Phase
 
 Asked: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
-"""The requests that each thread must get an answer to."""
+"""For each thread, factories for the requests that must succeed."""
 
 
 @dataclass(frozen=True)
 class Absence:
-    """A fault that takes servers away when clients were served, its trigger, and the probes during or after it."""
+    """A fault that makes servers unavailable after recovery, its trigger, and the probes during or after it."""
 
     fault: Fault
     trigger: Trigger
@@ -42,7 +42,7 @@ class Absence:
             yield phase(probes)
 
     def sentence(self, away: Sequence[str]) -> str:
-        """The first probe that was missed, in words. The fault has hit the servers `away`."""
+        """Describe the first missed probe. `away` lists the servers that the fault hit."""
         missed, names = self.probes.missed[0], " and ".join(away)
         if not away:
             return missed
@@ -62,11 +62,11 @@ def after_heal(
     backs_off: bool = False,
     key_reads: Sequence[Request] = (),
 ) -> tuple[Asked, list[Absence]]:
-    """The probes for right after the heal, and the absences that follow them.
+    """Return the probes to run as soon as the faults end, and the absences that follow them.
 
-    The workload's probes must be answered for every client (`by_each`), but for only one while servers are away.
-    Requests that the test has chosen are asked once: each absence takes one of the last, and there is no absence before
-    one of them was answered. If there are `reads`, they take the place of the workload's probes.
+    The workload's probes must succeed for every client (`by_each`), but for only one while servers are unavailable. A
+    test's explicit untimed requests are each used once: every absence takes one of the last, and at least one comes
+    before the first absence. If there are `reads`, they replace the workload's probes.
     """
     faults = [fault for fault in plan if fault.after_heal]
     threads = range(test.clients)
@@ -80,33 +80,33 @@ def after_heal(
         of_one = [partial(replace, read) for read in reads] or calls.probes
         later = [{turn % test.clients: of_one} if fault.until_served else probes for turn, fault in enumerate(faults)]
 
-    def while_away(asked: Asked) -> AnyClientProbes:
-        thread = max(asked, key=lambda thread: len(asked[thread]))
+    def while_away(by_thread: Asked) -> AnyClientProbes:
+        thread = max(by_thread, key=lambda thread: len(by_thread[thread]))
         return AnyClientProbes(
-            asked[thread], thread, bound, try_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
+            by_thread[thread], thread, bound, try_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
         )
 
     return probes, [
-        Absence(fault, fault.at, while_away(asked) if fault.until_served else by_each(asked))
-        for fault, asked in zip(faults, later, strict=False)
+        Absence(fault, fault.at, while_away(by_thread) if fault.until_served else by_each(by_thread))
+        for fault, by_thread in zip(faults, later, strict=False)
         if isinstance(fault.at, Trigger)
     ]
 
 
 def try_timeout(test: Test, bound: int) -> int:
-    """How long a client waits for the answer to a probe before it asks again in a new session (nanoseconds)."""
+    """Return how long a client waits for a probe's response before retrying in a new session (nanoseconds)."""
     return max(test.timeout, bound // 10)
 
 
 def is_stranded(test: Test, system: System, thread: int, gone: Collection[str]) -> bool:
-    """Whether the thread is a session, and the server of its `Site` is gone. It may know no other server."""
+    """Return whether the thread's client was assigned to a server in `gone`. It may know no other server."""
     number = thread % test.servers + 1
     has_site = system.processes is not None or system.database is not None
     return has_site and (f"s{number}" in gone or f"n{number}" in gone)
 
 
 def _dealt(requests: Sequence[Request], threads: range) -> Asked:
-    """The requests by thread. Requests without a thread go round."""
+    """Group requests by thread, assigning them round-robin if they name none."""
     dealt: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in threads}
     for number, request in enumerate(requests):
         thread = number % len(threads) if request.thread is None else request.thread

@@ -1,4 +1,4 @@
-"""Checks that every client gets an answer to every kind of operation after the faults are healed."""
+"""Checks that each client completes each type of operation after the faults end. Such a request is a *probe*."""
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -12,14 +12,15 @@ from .requests.read_before_write import ReadBeforeWrite
 
 
 class Probes:
-    """A generator that makes every thread invoke each of its probes until one is ok, for at most `bound` ns each.
+    """A generator in which each thread retries each of its probes until it succeeds, for at most `bound` ns each.
 
-    A probe that ends otherwise is tried anew after a short pause. The pauses grow if it `backs_off`.
-
-    A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
-    has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
-    true gives up at its first failure, because its own server is gone. The operations named in `slow` have the whole
-    bound for one try. No probe changes a key of `key_reads` until that read has succeeded.
+    Args:
+        timeout: If set, an attempt ends at half the bound or after this timeout, whichever is later. Otherwise a
+            session could wait on a dead connection although a new one would be served.
+        is_stranded: Whether a thread's own server is gone. Such a thread gives up at its first failure.
+        backs_off: Whether the short pauses between attempts grow.
+        slow: The operations that get the whole bound for one attempt.
+        key_reads: Reads that must succeed before a probe may change their keys.
     """
 
     PAUSE = 50 * MILLISECOND
@@ -63,8 +64,7 @@ class Probes:
 
     @property
     def missed(self) -> tuple[str, ...]:
-        """A sentence for each kind of operation that was not ok within `bound` of its first try, with the clients whose
-        it was and what they said last, if they were refused."""
+        """One message per operation type and last rejection, listing the clients that missed the bound."""
         return tuple(self._sentence(f, why, sorted(threads)) for (f, why), threads in self._missed.items())
 
     @property
@@ -75,12 +75,12 @@ class Probes:
 
     @property
     def commonest_error(self) -> str:
-        """The commonest error of the missed probes, apart from those that `missed` quotes; "" if there is none."""
+        """The most common error of the missed probes that `missed` does not already quote, or ""."""
         return max(self._missed_errors, key=self._missed_errors.__getitem__, default="")
 
     @property
     def kinds(self) -> frozenset[str]:
-        """The kinds of operations of which `missed` speaks."""
+        """The operation types of the missed probes."""
         return frozenset(f for f, _ in self._missed)
 
     def next(self, context: Context) -> Step:
@@ -125,13 +125,13 @@ class Probes:
             self._again[thread] = min(now + retry_pause(so_far, end - now), end)
 
     def deadline(self, thread: int, now: int) -> int:
-        """Until when a try has time that the thread begins now."""
+        """Return the deadline of an attempt that the thread starts now."""
         if self._timeout is None or self._f.get(thread) in self._slow:
             return self._end(thread, now)
         return _deadline(self._tried.get(thread, now), now, self._bound, self._timeout)
 
     def _end(self, thread: int, now: int) -> int:
-        """Until when the thread's current probe has time; one that begins now has the whole bound."""
+        """Return the deadline of the thread's current probe. A probe that starts now has the whole bound."""
         return self._tried.get(thread, now) + self._bound
 
     def _sentence(self, f: str, why: str, threads: Sequence[int]) -> str:
@@ -152,12 +152,11 @@ class Probes:
 
 
 class AnyClientProbes:
-    """A generator that asks each probe until some client gets an answer, for at most `bound` ns each.
+    """A generator that retries each probe until any client succeeds, for at most `bound` ns each.
 
-    It tests that a system serves while servers are away. One client asks first. But its connection may lead to a server
-    that is away, so after half of the bound all clients ask, each try with `timeout` and in a new session.
-    `missed` has a sentence for the probe that nobody got an answer to, and `since` is when it was first tried.
-    `backs_off` and `key_reads` are as for `Probes`.
+    It tests availability while servers are down. One client tries first. Its server may be one of them, so after half
+    the bound all clients try, each attempt with `timeout` and in a new session. `missed` describes the probe that never
+    succeeded, and `since` is when it was first tried. `backs_off` and `key_reads` are as for `Probes`.
     """
 
     def __init__(
@@ -230,7 +229,7 @@ class AnyClientProbes:
             self._refused = f": {completion.error}"
 
     def deadline(self, thread: int, now: int) -> int:
-        """Until when a try has time that the thread begins now."""
+        """Return the deadline of an attempt that the thread starts now."""
         tried = now if self._tried is None else self._tried
         if self.all_ask and thread != self._first:
             return min(now + self._timeout, tried + self._bound)
@@ -238,14 +237,14 @@ class AnyClientProbes:
 
 
 def retry_pause(so_far: int, left: int) -> int:
-    """The time until the next try of a client that backs off. It has tried for `so_far`, and has the time `left`.
+    """Return the pause before a retry, given the time spent `so_far` and the time `left`.
 
-    A refusal is quick but costs CPU time, so pauses grow. Towards the end they shrink again, because a system that
-    recovers just in time has kept its promise.
+    A rejection is quick but costs CPU time, so pauses grow. They shrink again near the end, because a system that
+    recovers just in time has met its guarantee.
     """
     return max(Probes.PAUSE, min(so_far // 4, left // 2))
 
 
 def _deadline(tried: int, now: int, bound: int, timeout: int) -> int:
-    """The end of a try that begins now, of a probe that was first `tried` then."""
+    """Return the deadline of an attempt that starts now, for a probe first sent at `tried`."""
     return min(max(tried + bound // 2, now + timeout), tried + bound)

@@ -1,4 +1,4 @@
-"""The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
+"""The main loop, which passes actions and events between the runner and the runtime until the run ends."""
 
 from collections.abc import Callable, Sequence
 from typing import Final
@@ -21,10 +21,10 @@ BY_USER: Final = "the run was interrupted"
 
 
 class Progress(Struct, frozen=True):
-    """How far a run is: its phase, the world's time (nanoseconds), and how many operations were invoked.
+    """A run's phase, its time on the runtime's clock (nanoseconds), and its number of invoked operations.
 
-    Phases are `starting`, those of the runner (runner.py), and after them what is done with the history. `waits`
-    is what a start waits for, "" where that is not known.
+    The phase is `starting`, one of the runner's phases (runner.py), or a later processing step. `waits` describes what
+    the startup is waiting for, or is "".
     """
 
     phase: str
@@ -37,16 +37,16 @@ class Ending(Struct, frozen=True):
     """How a run ended."""
 
     interrupted: str = ""
-    """Why it did not go on to its end; "" if it did."""
+    """The reason why the run was interrupted, or ""."""
     findings: Sequence[Finding] = ()
-    """The violations that the world found after the last operation."""
+    """The violations that the runtime found after the last operation."""
     can_go_on: bool = False
-    """Whether it has only reached the time `until`."""
+    """Whether the run only paused at the time `until`, and can be resumed."""
     is_overloaded: bool = False
 
 
 class EventRecorder:
-    """Remembers the events of a run, writes them to the journal, if there is one, and shows them to whoever watches."""
+    """Keeps a run's events in memory, and forwards them to an optional journal and an optional live checker."""
 
     def __init__(self, journal: Journal | None, watch: LiveChecker | None) -> None:
         self._journal = journal
@@ -70,11 +70,11 @@ class EventRecorder:
 
 
 def watch_of(prepared: PreparedRun, *, has_monitors: bool) -> LiveChecker | None:
-    """The watch that ends a run at its first violation, if the test asks for that. Raises as `LiveChecker` does."""
+    """Return a live checker if the test stops at its first violation. Raises as `LiveChecker` does."""
     test = prepared.test
     if not test.stop_on_violation:
         return None
-    is_repeat = bool(test.plan or test.requests)  # It may look for a crash, for which no checker has to follow it.
+    is_repeat = bool(test.plan or test.requests)  # A rerun may look for a crash, which needs no streaming checker.
     return LiveChecker(prepared.workload.checkers, has_monitors or (is_repeat and _stops_at_symptoms(prepared)))
 
 
@@ -86,11 +86,11 @@ def drive(
     prepared: PreparedRun,
     until: int | None = None,
 ) -> Ending:
-    """Drive the run to its end, to the first violation, or to the time `until`, from which a further call goes on.
+    """Run to the end, to the first violation, or to the time `until`, from which another call can resume.
 
-    Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
-    happens while the nodes start, or in the warm-up of a database. (When the first operation comes depends on the seed,
-    and must not decide.)
+    An error in the system's code ends the run, and is recorded as a crash. If it happens before any fault, during
+    startup or an adapter's warm-up, ContractError is raised instead. The time of the first operation depends on the
+    seed, so it must not decide between these cases.
     """
     if not runner.has_begun:
         runner.expect(world.restart)

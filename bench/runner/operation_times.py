@@ -1,7 +1,7 @@
-"""Gives operations the times that their workers took, in place of the times at which the bench handed them over.
+"""Narrows each operation's interval to the times that its worker measured.
 
-The bench records an invocation before a worker gets it, and a completion after it has read the answer. On a busy
-machine that adds milliseconds, in which operations seem to overlap, and a stale read can hide there.
+The runner records an invocation before a worker gets it, and a completion after reading the response. On a busy
+machine, this adds milliseconds in which operations seem to overlap, which can hide a stale read.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,7 +24,7 @@ def narrowed(events: Sequence[Event], spans: Mapping[int, tuple[int, int]]) -> S
     for event in reversed(events):
         if isinstance(event, Completion):
             start, end = spans.get(event.operation, (0, event.time + 1))
-            if end <= event.time:  # else the answer came after the timeout
+            if end <= event.time:  # Otherwise the response came after the timeout.
                 starts[event.operation] = start
             timed.append(replace(event, time=min(end, event.time)))
         elif isinstance(event, Invocation):

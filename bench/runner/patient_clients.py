@@ -1,7 +1,7 @@
-"""The fault `patient-clients`: operations outlast their timeout, and must be answered after the heal.
+"""The `patient-clients` fault: operations outlive their timeout, and must complete after the faults end.
 
-A client that gives up is replaced by a fresh one, which hides a retry that never comes or is never answered. It also
-hides a wrong answer that comes late. So where no answer is promised, some clients still wait for a longer `timeout`.
+A client that gives up is replaced, which hides a retry that is never sent or never gets a response. It also hides a
+late incorrect response. So even without a liveness guarantee, some clients wait for a longer `timeout`.
 """
 
 from collections import Counter
@@ -13,10 +13,13 @@ from .controllers.plan_clock import NEVER
 
 
 class ExtendedTimeouts:
-    """The `units` of this family that are in force, each with its `timeout`, or 0 if clients wait for ever.
+    """Tracks the operations whose timeouts are extended.
 
-    `counts` are the numbers of awaited operations by unit. Those that are `overdue` must be answered, and `unanswered`
-    is the first that got no answer in the end.
+    Attributes:
+        units: The timeout of each active fault of this type, by id. With 0, clients wait indefinitely.
+        overdue: The operations that wait indefinitely, and must complete after the faults end.
+        counts: The number of extended operations, by fault id.
+        unanswered: The first overdue operation that never got a response.
     """
 
     def __init__(self) -> None:
@@ -26,7 +29,7 @@ class ExtendedTimeouts:
         self.unanswered: Invocation | None = None
 
     def deadline(self, thread: int, op: Invocation, now: int) -> int | None:
-        """An operation has reached its timeout in the fault phase. Returns until when its client waits, if it does."""
+        """Return the extended deadline of an operation that has timed out, or None if its client gives up."""
         if not self.units:
             return None
         if not all(self.units.values()):
@@ -41,12 +44,12 @@ class ExtendedTimeouts:
         return longer
 
     def given_up(self, op: Invocation) -> None:
-        """An operation has had all its time after the heal."""
+        """Record that an operation timed out after the faults ended."""
         if op.operation in self.overdue and self.unanswered is None:
             self.unanswered = op
 
     def sentence(self, bound: int) -> str:
-        """The failure in words, "" if there is none."""
+        """Describe the failure, or return "" if there is none."""
         op = self.unanswered
         if op is None:
             return ""

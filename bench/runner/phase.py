@@ -10,7 +10,7 @@ from ..definition.generators import Generator
 
 
 class Phase(Struct, frozen=True):
-    """A generator, and until when an operation has time that a thread invokes now."""
+    """A request generator. `deadline(thread, now)` returns the deadline of an operation that is invoked now."""
 
     name: str
     generator: Generator
@@ -18,6 +18,6 @@ class Phase(Struct, frozen=True):
     away: Fault | None = None
     """A fault that begins and ends with the phase."""
     follows: int | None = None
-    """A unit of the plan. The phase is left out unless that unit has begun."""
+    """A fault id. The phase is skipped unless that fault has started."""
     renews_sessions: Callable[[], bool] = lambda: False
-    """Whether a client that is refused now asks again in a new session."""
+    """Returns whether a client that is rejected now retries in a new session."""

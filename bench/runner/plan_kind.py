@@ -1,4 +1,4 @@
-"""The interface behind which a run handles the plans of all search strategies, and its implementations by name."""
+"""The interface through which the runner executes each search strategy's plan, and the table of implementations."""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -35,7 +35,7 @@ PLAN_KINDS: Final[dict[RunKind, Entry]] = {
 
 
 class Steering(NamedTuple):
-    """A course that chooses faults and requests during the run, and the observers that the world must notify."""
+    """A controller that chooses faults and requests during the run, and the observers that the runtime must notify."""
 
     course: SteppedController
     aimer: CrashPointSelector | None = None

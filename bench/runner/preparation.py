@@ -34,10 +34,9 @@ from .prepared_run import deploy as deploy
 def prepare(
     test: Test, recorded: Plan | tuple[Fault, ...] | None = None, *, pcap: bool = False, keep_data: bool = False
 ) -> PreparedRun:
-    """Build the nodes of the test, and have its plan drawn, unless the test has one or one was `recorded`.
+    """Deploy the test's nodes and generate its fault schedule, unless the test has one or one was `recorded`.
 
-    Raises UsageError if the test names what does not exist or cannot be done, ContractError if the system gives no
-    nodes.
+    Raises UsageError for an unknown name or an unsupported setting, and ContractError if deployment fails.
     """
     system, workload, kind = _resolved(test)
     abilities = kind.abilities(test)
@@ -61,22 +60,19 @@ def prepare(
 
 
 def plan_of(test: Test) -> Plan:
-    """The plan of a test, also if its world cannot run here. Raises as `prepare` does."""
+    """Return a test's plan, even if its mode is unavailable on this machine. Raises as `prepare` does."""
     system, workload, kind = _resolved(test)
     return test.plan or _drawn(test, system, workload, deploy(system, test), kind)
 
 
 def resolve(test: Test) -> tuple[System, Workload]:
-    """The system and workload that a test names. Raises UsageError for whatever does not exist or does not fit."""
+    """Return the test's system and workload. Raises UsageError if a name is unknown or they are incompatible."""
     system, workload, _ = _resolved(test)
     return system, workload
 
 
 def scheduled(test: Test, deployment: Deployment) -> Test:
-    """Read the faults from the file that the test names, if it does, into the test.
-
-    Raises UsageError for faults that make no sense.
-    """
+    """Load the test's fault schedule file, if it names one. Raises UsageError for an invalid schedule."""
     if not test.schedule and not is_plan(test.faults):
         return test
     nodes = _nodes(test, deployment)
@@ -90,9 +86,9 @@ def scheduled(test: Test, deployment: Deployment) -> Test:
 
 
 def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKind) -> Collection[str]:
-    """The families and patterns of the test's faults.
+    """Return the test's fault types and patterns.
 
-    Raises UsageError for what the system does not tolerate, and for what the test names and the world lacks.
+    Raises UsageError for faults outside the system's fault model, and for requested faults that the mode lacks.
     """
     if kind.own_faults is not None:
         return kind.own_faults.families(system, test)
@@ -122,13 +118,15 @@ def families(test: Test, system: System, deployment: Deployment, kind: RuntimeKi
 def provenance_of(test: Test) -> Provenance:
     """The code that a run of the test would depend on here and now. Raises as `resolve` does."""
     system, _, kind = _resolved(test)
-    from ..definition.user_files import hashes, named_paths  # A run that is not kept does without it.
+    from ..definition.user_files import hashes, named_paths  # Only saved runs need this module.
 
-    of_world = kind.provenance(system, test)
+    of_runtime = kind.provenance(system, test)
     python_path = "" if catalogue.bundled(test.system) else os.environ.get("PYTHONPATH", "")
     paths = named_paths(test)
-    commits = of_world.commits if "system" in of_world.commits else commits_of([*map(Path, paths)])
-    return msgspec.structs.replace(of_world, commits=commits, files=hashes(test), paths=paths, python_path=python_path)
+    commits = of_runtime.commits if "system" in of_runtime.commits else commits_of([*map(Path, paths)])
+    return msgspec.structs.replace(
+        of_runtime, commits=commits, files=hashes(test), paths=paths, python_path=python_path
+    )
 
 
 def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
@@ -139,8 +137,8 @@ def _resolved(test: Test) -> tuple[System, Workload, RuntimeKind]:
             f"{tested.name} does not support the workload {test.workload}: "
             f"choose {' or '.join(catalogue.served(tested))}, or pass your own as module:attribute"
         )
-    judges_itself = tested.database and any(defines(tested.database, each) for each in ("checks", "differences"))
-    if not chosen.checkers and not judges_itself:
+    has_own_checks = tested.database and any(defines(tested.database, each) for each in ("checks", "differences"))
+    if not chosen.checkers and not has_own_checks:
         raise UsageError(f"the workload {test.workload} has no checkers: add at least one to `checkers`")
     if test.bug is not None:
         catalogue.bug(tested, test.bug)

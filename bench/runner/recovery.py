@@ -1,4 +1,4 @@
-"""Plans the requests after the heal, and judges liveness by their answers."""
+"""Plans the requests after the end of fault injection (the *heal*), and checks liveness from their responses."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -24,15 +24,17 @@ from .requests.final import FinalRequests
 from .requests.final_reads import FinalReads
 
 TRIES: Final = 3
-"""A test program that hangs after the heal is ended, so that the time suffices for so many tries."""
+"""A test program that hangs after the heal is stopped early enough to leave time for this many attempts."""
 
 
 class Recovery:
-    """The phases after the heal, and whether the system served its clients in them.
+    """Builds the phases after the heal, and decides whether the system served its clients in them.
 
-    If there are `reads`, clients ask only these until the absences are over. `units` are the faults that have begun
-    so far, and `patience` knows the operations that were still open at the heal. The runner keeps both up to date.
-    `key_reads` has a read for each key, which must succeed before a probe may overwrite that key.
+    Args:
+        reads: If there are any, clients send only these until the absences (faults_after_heal.py) are over.
+        units: The faults started so far. The runner keeps this up to date.
+        patience: Tracks the operations that were still open at the heal. The runner keeps this up to date too.
+        key_reads: A read for each key, which must succeed before a probe may overwrite that key.
     """
 
     def __init__(
@@ -80,7 +82,7 @@ class Recovery:
             self._lengths.setdefault(op.f, []).append(now - op.time)
 
     def begin(self) -> None:
-        """The heal begins. A slow test program is no slow recovery, so each client gets time to run it in its turn."""
+        """Extend the bound so that each client can run the slowest test program, which is not a slow recovery."""
         if self._runs_programs and self.bound:
             slowest = max(map(median_low, self._lengths.values()), default=0)
             self.bound *= 1 + TRIES * len(self._threads) * slowest // self.bound
@@ -171,20 +173,20 @@ class Recovery:
             yield f"most common client error: {displayed_error(error)}"
 
     def _has_failed(self, absence: Absence) -> bool:
-        """Whether probes were missed. That proves nothing if the absence left no client whose own server is there."""
+        """Return whether probes were missed, although some client's own server was still available."""
         if not absence.probes.missed:
             return False
         away = self._units[absence.fault.unit].nodes if absence.fault.until_served else ()
         return not all(self._is_stranded(thread, (*away, *self._crashed())) for thread in self._threads)
 
-    def _by_each(self, asked: Asked) -> Probes:
-        """Probes that each client must get an answer to, unless its own server has crashed for good."""
+    def _by_each(self, by_thread: Asked) -> Probes:
+        """Return probes that must succeed for each client, unless its own server has failed permanently."""
 
         def is_stranded(thread: int) -> bool:
             return self._is_stranded(thread, self._crashed())
 
         return Probes(
-            asked,
+            by_thread,
             self.bound,
             self._try_timeout,
             is_stranded,
@@ -198,7 +200,7 @@ class Recovery:
 
 
 def _only_final(calls: Calls) -> set[str]:
-    """The kinds of operations that are final and no probes. A shrunk test must give them the time that they had."""
+    """Return the operation types that are final requests but not probes. A shrunk test must keep their timeouts."""
     final = {each.f for each in calls.final} if isinstance(calls.final, tuple) else set()
     return final and final - {probe().f for probe in calls.probes}
 

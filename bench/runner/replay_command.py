@@ -1,4 +1,4 @@
-"""Describes a test for people: its parameters, and the command that runs it again."""
+"""Formats a test's parameters for display, and the command that reproduces it."""
 
 import os
 import sys
@@ -29,13 +29,13 @@ from .plan_kind import plan_kind
 FIRST: Final = ("bug", "workload", "faults", "world", "seed")
 """The options that a reader looks for first in a command."""
 NO_TRACE: Final = RuntimeLog()
-"""What is said of a command in real time, and of one whose replay has differed."""
+"""The empty default log, for callers that have no run."""
 
 
 def command(test: Test) -> str:
-    """The shortest command line that runs exactly this test, to be pasted into a shell.
+    """Return the shortest shell command that runs exactly this test.
 
-    Of what only Python can say, such as a system in a notebook, it is a line of Python, to be pasted there.
+    If the command line cannot express the test, such as a system defined in a notebook, return a line of Python.
     """
     if test.system.startswith("__main__:") or test.trace or test.plan or (test.schedule and not is_plan(test.faults)):
         of_plan = "from splitbrain import Aim, Outline, Plan, Scene; " if test.plan else ""
@@ -51,7 +51,7 @@ def command(test: Test) -> str:
 
 
 def replay_command(directory: Path, name: str = "replay") -> str:
-    """The command that replays a kept run, or another command that takes a run."""
+    """Return the command that replays a saved run, or another subcommand that takes a run."""
     return shell.join(["splitbrain", name, shown_path(directory)])
 
 
@@ -101,8 +101,8 @@ def _defaults(test: Test) -> dict[str, object]:
     is_compose_file = is_simulated_compose_file(test.system, test.world)
     usual = {"world": None, "workload": TESTS} if is_compose_file else defaults_of(test.system)
     workload = None if test.workload == usual["workload"] else test.workload
-    world = None if test.world == usual["world"] else test.world
-    chosen = dict(defaults_of(test.system, workload, world, test.options))
+    mode = None if test.world == usual["world"] else test.world
+    chosen = dict(defaults_of(test.system, workload, mode, test.options))
     if test.world == "simulated":
         chosen["network"] = "loopback"  # what a database's `auto` stands for there
     if test.rules.has_outages and not test.open_ended:
@@ -112,7 +112,7 @@ def _defaults(test: Test) -> dict[str, object]:
     elif test.pins_operations:
         del chosen["operations"]
     if test.date != SEEDED:
-        del chosen["date"]  # Tomorrow the default is another one.
+        del chosen["date"]  # The default date changes every day.
     return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}
 
 
@@ -123,7 +123,7 @@ def _written(flag: str, value: Any, option: Option) -> list[str]:
     if option.convert is arguments.mode:
         return [flag, mode_of(value)]
     if option.convert is arguments.pairs:
-        return [word for name, said in value for word in (flag, f"{name}={said}")]
+        return [word for name, setting in value for word in (flag, f"{name}={setting}")]
     return [flag, duration(value) if option.convert is arguments.duration else str(value)]
 
 
@@ -137,10 +137,10 @@ def _reached(remote: Remote) -> list[str]:
 
 
 def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | None = None) -> str:
-    """The promise of the command, as words that follow "this". `equal`: whether a repeat was equal, if one ran.
+    """Describe how exactly the command reproduces the run, as a phrase that follows "this".
 
-    The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
-    on which no bundled system depends.
+    `equal` is whether a rerun was identical, or None without a rerun. The command line fixes Python's hash seed. A run
+    from Python may have had a different one, and so a different set order. No bundled system depends on that.
     """
     kind = runtime_kind_for(test)
     if not kind.repeatable:
@@ -158,18 +158,14 @@ def replay_guarantee(test: Test, trace: RuntimeLog = NO_TRACE, equal: bool | Non
 
 
 def facts(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
-    """The test's parameters in the order in which people want to know them."""
+    """Return the test's parameters as (label, value) pairs, in display order."""
     name = declared_name(test.system)
     bug = () if test.bug is None else (("bug", test.bug),)
-    asked = pluralize(
-        sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation"
-    )
+    load = pluralize(sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation")
     if test.rate is not None and test.operations > test.rate * test.time / SECOND and not test.is_counted:
-        asked = f"{pluralize(test.rate, 'operation')} per second" + (
-            "" if test.probe else f" for {duration(test.time)}"
-        )
+        load = f"{pluralize(test.rate, 'operation')} per second" + ("" if test.probe else f" for {duration(test.time)}")
     elif test.operations == UNCAPPED:
-        asked = f"operations for {duration(test.time)}"
+        load = f"operations for {duration(test.time)}"
     network = (
         ""
         if test.network == "loopback"
@@ -180,7 +176,7 @@ def facts(test: Test, servers: int) -> tuple[tuple[str, str], ...]:
     network += "" if test.remote is None else f", {pluralize(len(test.remote.hosts), 'host')}"
     chosen = test.schedule and not is_plan(test.faults)
     faults = pluralize(len(test.schedule), "scheduled fault") if chosen else test.faults
-    requested = f"{test.workload}, {pluralize(test.clients, 'client')}, {asked} on {pluralize(test.keys, 'key')}"
+    requested = f"{test.workload}, {pluralize(test.clients, 'client')}, {load} on {pluralize(test.keys, 'key')}"
     if test.plan is not None and test.plan.chooses_faults:
         requested = f"{test.workload}, {pluralize(test.clients, 'client')} on {pluralize(test.keys, 'key')}"
     if test.plan is not None:

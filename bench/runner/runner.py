@@ -205,7 +205,7 @@ class Runner:
         return actions
 
     def invoke(self, request: Request, now: int) -> Invocation:
-        """Record an operation that a script invokes by itself."""
+        """Record an operation that a script invokes directly."""
         self._pool.invoke(request, self._phases[0], now)
         self._outbox.clear()
         return self._pool.open[self._pool.invoked_count - 1].op

@@ -26,10 +26,10 @@ def _measured(test: Test, prepare: Callable[[Test], PreparedRun], *files: object
     """The files are arguments so that a changed suite is measured again."""
     prepared, events = prepare(test), EventRecorder(None, None)
     runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.plan, events)
-    setting = RuntimeConfig(prepared.test, prepared.system, prepared.deployment, plan=prepared.plan)
-    with own_loop(), prepared.kind.open(setting) as world:
-        ending = drive(runner, world, None, None, prepared)
+    config = RuntimeConfig(prepared.test, prepared.system, prepared.deployment, plan=prepared.plan)
+    with own_loop(), prepared.kind.open(config) as runtime:
+        ending = drive(runner, runtime, None, None, prepared)
     if ending.interrupted and not ending.is_overloaded:
         raise KeyboardInterrupt
-    operations = History.from_events(narrowed(events.events, world.record().spans)).operations
+    operations = History.from_events(narrowed(events.events, runtime.record().spans)).operations
     return sum((each.completed or each.invoked) - each.invoked for each in operations if each.outcome == "ok")

@@ -1,9 +1,9 @@
-"""Tries a database and its adapter before any fault.
+"""Verifies that a database and its adapter work before any fault is injected.
 
-Servers may be ready long before the cluster as a whole takes a write, so faults wait for the warm-up. And an operation
-that does not work without faults shows a mistake in the adapter, for which a verdict would blame the system.
+Servers may be ready long before the cluster accepts writes, so faults wait for the warm-up. An operation that fails
+without faults also indicates an adapter error, which must not be reported as a bug in the system.
 
-The operations of the warm-up are part of the history, like all others.
+Warm-up operations are part of the history, like all others.
 """
 
 import re
@@ -67,7 +67,7 @@ OVERLAP_ADVICE: Final = (
 MISSING_KEY_READS: Final = 6
 """The number of extra reads that show the usual response for a missing key, if `missing` matches only a part of it."""
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
-"""A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
+"""A correct system may reject these probes: the queue may be empty, or the tag may not match."""
 
 Draw: TypeAlias = Callable[[], Request]
 Script: TypeAlias = Coroutine[Request, Completion, None]
@@ -88,7 +88,7 @@ class WarmUp:
         raise NotImplementedError
 
     def deadline(self, thread: int, now: int) -> int:
-        """Until when an operation has time that is invoked now."""
+        """Return the deadline of an operation that is invoked now."""
         raise NotImplementedError
 
 
@@ -100,34 +100,34 @@ def warm_up(
     promised: int | None,
     exchanges: Sequence[Exchange] = (),
 ) -> WarmUp | None:
-    """The warm-up of a run; None unless the system is a database and the bench draws the requests.
+    """Return the run's warm-up, or None. Only adapters with generated requests have one.
 
-    `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
-    `exchanges` is the growing list of a declared store's raw responses.
+    `promised` is the system's liveness bound in nanoseconds, if it has one. `exchanges` is a live list of a declared
+    store's raw responses.
     """
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
     stated = 0
     if system.database.starts_within != Database.starts_within:
         stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
-    one_try = 0 if test.workload == TESTS else test.timeout  # That of a test program is only a guard against a hang.
-    patience = max(stated or FIRST_SUCCESS, promised or 0, one_try)
+    one_try = 0 if test.workload == TESTS else test.timeout  # A test program's timeout only guards against a hang.
+    time_limit = max(stated or FIRST_SUCCESS, promised or 0, one_try)
     if is_users(test.workload):
-        return FirstSuccess(calls.faults, test.timeout, patience, system.fault_model.application)
+        return FirstSuccess(calls.faults, test.timeout, time_limit, system.fault_model.application)
     if not calls.probes:
         return None
     per_kind = stated or OTHER_KINDS
     if isinstance(system.database, StoreAdapter):
         advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
-        return StoreWarmUp(test, workload, calls.probes, promised, patience, per_kind, exchanges, advice)
-    return EachKind(test, workload, calls.probes, promised, patience, per_kind)
+        return StoreWarmUp(test, workload, calls.probes, promised, time_limit, per_kind, exchanges, advice)
+    return EachKind(test, workload, calls.probes, promised, time_limit, per_kind)
 
 
 class FirstSuccess(WarmUp):
-    """The first requests of a user's workload, slowly, until one succeeds.
+    """Sends a user workload's own requests slowly, until one succeeds.
 
-    Such a workload may count on being the first to write, and its probes may fail until it has. So nothing is added.
-    For an application the pauses grow with the time, because each of its requests may start a program.
+    No requests are added, because the workload may expect to write first, and its probes may fail until it has. For an
+    application, the pauses grow over time, because each request may start a program.
     """
 
     is_extra = False
@@ -173,9 +173,9 @@ class FirstSuccess(WarmUp):
 
 
 class EachKind(WarmUp):
-    """Each client repeats a write until it succeeds. Then one of them tries each other kind of the probes.
+    """Each client retries a write until it succeeds. One client then tries each other type of probe.
 
-    `patience` is the time for the first writes, and `per_kind` that for each other kind (nanoseconds).
+    The time limits are `patience` for the first writes, and `per_kind` for each other type (nanoseconds).
     """
 
     def __init__(
@@ -218,17 +218,17 @@ class EachKind(WarmUp):
         self._events.append(completion or update.op)
         if completion is None:
             return
-        again = completion.time + (0 if completion.outcome == "ok" else self._pause(completion.time))
+        retry_at = completion.time + (0 if completion.outcome == "ok" else self._pause(completion.time))
         if self._script is not None:
-            self._again = again
+            self._again = retry_at
             try:
                 self._due = self._script.send(completion)
             except StopIteration:
                 self._due = DONE
         elif completion.outcome != "ok":
-            self._unserved[update.thread], self._failures[update.thread] = again, update
+            self._unserved[update.thread], self._failures[update.thread] = retry_at, update
         else:
-            if self._written is None and not self._serves_all:  # Followers may refuse their clients for good.
+            if self._written is None and not self._serves_all:  # Followers may always reject their clients.
                 self._end = completion.time + self._timeout
             self._written = update
             del self._unserved[update.thread]
@@ -278,7 +278,7 @@ class EachKind(WarmUp):
         )
 
     def _other_kinds(self, first: Update) -> Script:
-        """Tries each kind until it is answered. A write after each failure shows whether the system still serves."""
+        """Retry each probe type until it works. A write after each failure shows whether the system still serves."""
         written = Request(first.op.f, first.op.key, first.op.input)
         for draw in self._probes:
             since: int | None = None  # since when this kind fails, and all writes succeed
@@ -292,7 +292,7 @@ class EachKind(WarmUp):
                 if done.outcome != "ok":
                     since, unserved = None, unserved or done.time
                     if done.time - unserved >= self._patience:
-                        return  # The system has stopped serving. That is for the run to judge.
+                        return  # The system has stopped serving, which the run itself will report.
                     continue
                 written, since = write, since or tried.time
                 if tried.time - since >= self._per_kind:
@@ -304,7 +304,7 @@ class EachKind(WarmUp):
         self.problem = self._malformed()
 
     def _malformed(self) -> str:
-        """Names the first answer that its kind of operation can never have; "" if there is none."""
+        """Describe the first response that is malformed for its operation type, or return ""."""
         history = History.from_events(self._events)
         if (error := malformed_answer(self._workload.checkers, history, Budget())) is None:
             return ""
@@ -369,7 +369,7 @@ class StoreWarmUp(EachKind):
         """
         assert self._written is not None
         threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
-        started, patience = self._events[-1].time, max(SETTLE, self._patience)
+        started, time_limit = self._events[-1].time, max(SETTLE, self._patience)
         first_key = previous_key = self._written.op.key
         while not self._has_read_back():
             write = replace(self._write(), thread=next(threads))
@@ -379,8 +379,8 @@ class StoreWarmUp(EachKind):
             for key in (first_key, previous_key, write.key):
                 last_read = yield replace(read, key=key, thread=write.thread)
             previous_key = write.key
-            if last_read.time - started >= patience and not self._has_read_back():
-                self.problem = self._not_read_back(write, written, last_read, patience)
+            if last_read.time - started >= time_limit and not self._has_read_back():
+                self.problem = self._not_read_back(write, written, last_read, time_limit)
                 return
 
     def _has_read_back(self) -> bool:
@@ -388,7 +388,7 @@ class StoreWarmUp(EachKind):
         written = {(each.key, value) for each in operations for value in written_by(each)}
         return any((each.key, value) in written for each in operations for value in values_in(each.output))
 
-    def _not_read_back(self, write: Request, written: Completion, read: Completion, patience: int) -> str:
+    def _not_read_back(self, write: Request, written: Completion, read: Completion, time_limit: int) -> str:
         exchanges = [each for each in self._exchanges if each.operation in (written.operation, read.operation)]
         calls = (
             f"{write.f} {write.key} {write.input!r}: {written.error or 'ok'}",
@@ -396,7 +396,7 @@ class StoreWarmUp(EachKind):
         )
         has_overlap = any(each.meaning == "missing" and each.value for each in exchanges)
         lines = (
-            f"before any fault, no written value could be read back within {patience / SECOND:g} s",
+            f"before any fault, no written value could be read back within {time_limit / SECOND:g} s",
             *(response_lines(exchanges) if len(exchanges) > 1 else calls),
             OVERLAP_ADVICE if has_overlap else READ_BACK_ADVICE,
         )
@@ -456,7 +456,7 @@ def _gist(line: str, request: Request) -> str:
 
 
 def _following(request: Request, written: Request) -> Request:
-    """The request in a form that no client may refuse after this write: it reads or replaces what was written."""
+    """Adapt the request to read or replace the value just written, so that a correct system must accept it."""
     if request.f == "cas" and isinstance(request.input, tuple):
         return replace(request, key=written.key, input=(written.input, request.input[1]))
     return replace(request, key=written.key) if request.f in READS and request.key is not None else request
@@ -466,9 +466,9 @@ def _is_answer(request: Request, completion: Completion) -> bool:
     return completion.outcome == "ok" or (completion.outcome == "fail" and request.f in MAY_BE_REFUSED)
 
 
-def _not_served(what: str, patience: int, failure: Update, advice: str = SLOW_CLUSTER) -> str:
+def _not_served(problem: str, limit: int, failure: Update, advice: str = SLOW_CLUSTER) -> str:
     return (
-        f"before any fault, {what} within {patience / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
+        f"before any fault, {problem} within {limit / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
         f"with: {_error(failure.completion)}. {advice}"
     )
 

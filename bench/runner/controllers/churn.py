@@ -1,13 +1,13 @@
-"""The course of a walk: the majority changes again and again, often in the middle of an election or a catch-up.
+"""Runs quorum churn: the majority keeps changing, often in the middle of an election or a catch-up.
 
     absent           n1 ───────── n3 ── n2 ──────────── n1 ── n2 ────────
     scene    whole   whole        cut   whole           cut   whole
 
-In a *whole* scene clients are served, read what was written before, and write. A scene that is *cut short* does not
-wait for that. Both end at a packet between servers: its sender or its receiver leaves, the other one may restart, and
-an absent server returns. So each majority depends on a server with an old or unfinished past.
+A *scene* is one step. In a *whole* scene, clients wait for service, read earlier writes, and write. A scene that is
+*cut short* skips this. Both end at a packet between servers: its sender or receiver leaves, the other may restart, and
+an absent server returns. Each majority thus depends on a server with stale or incomplete state.
 
-No scene waits longer than it must, and none knows the protocol or the content of a packet.
+Scenes wait no longer than necessary, and know neither the protocol nor the contents of packets.
 """
 
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -31,11 +31,11 @@ from .interface import Until
 from .stepped import UNTIL_UNDONE, SteppedController, Steps
 
 Attempt = Generator[Until, None, bool]
-"""Steps that end with whether clients were served."""
+"""Steps whose return value is whether clients were served."""
 
 
 class ChurnController(SteppedController):
-    """The world tells `count` of the packets. `changes` are the ends of the scenes so far."""
+    """The runtime reports packets to `count`. `changes` records how each scene ended."""
 
     def __init__(
         self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: ChurnRequests
@@ -50,7 +50,7 @@ class ChurnController(SteppedController):
         self.changes: list[Change] = []
         self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
         self._absent: dict[str, int] = {}
-        """The servers that are away, in the order in which they left, each with its fault."""
+        """The fault id of each absent server, in the order in which they left."""
         self._last_restart: int | None = None
         self._leader = ""
         """The server that leads, or that has begun the election."""
@@ -62,18 +62,18 @@ class ChurnController(SteppedController):
 
     def began(self, unit: Unit, now: int) -> bool:
         if unit.fault.family in KILLS:
-            owed = self._requests.owed
-            owed.owe(unit.nodes, owed.written[-search_tuning.KEYS_AFTER_RESTART :], now)
+            pending_reads = self._requests.owed
+            pending_reads.owe(unit.nodes, pending_reads.written[-search_tuning.KEYS_AFTER_RESTART :], now)
         if unit.fault.unit == self._last_restart:  # The fault model may have spared some servers.
             restarted = unit.nodes if unit.fault.family in KILLS else ()
             self.changes[-1] = self.changes[-1]._replace(restarted=restarted, loses_power=unit.fault.family == "power")
         return False
 
     def ended(self, unit: int, now: int) -> None:
-        """The walk sees by the answers to clients when a server is back."""
+        """Do nothing, because client responses show when a server is back."""
 
     def _course(self) -> Steps:
-        """A system that does not serve gets all its servers back. If that does not help, liveness is judged."""
+        """Run the scenes. If service stops, restore all servers. If that fails, leave it to the liveness check."""
         yield from self._sleep(search_tuning.AT_ONCE)
         stalls = 0
         for scene in self._scenes:
@@ -101,7 +101,7 @@ class ChurnController(SteppedController):
         if not (yield from self._until_served(requests.write, self._asked)):
             return False
         self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
-        if not scene.keeps_key:  # A leader's first entry takes the place of stranded ones, so it must stay visible.
+        if not scene.keeps_key:  # A new leader's first entry replaces stranded ones, so it must stay visible.
             requests.change_key()
         writers = islice(cycle(self._serving), scene.writes - 1)
         yield from self._finish([requests.write(server, self._short) for server in writers])
@@ -111,7 +111,7 @@ class ChurnController(SteppedController):
         return True
 
     def _strand_writes(self, scene: Scene, leaver: str) -> None:
-        """No answer can come, so a client waits only until the server has taken its write."""
+        """Send writes to the departing server. They cannot commit, so clients wait only until it has received them."""
         stranded = scene.stranded
         if stranded and not scene.keeps_key:
             self._requests.change_key()
@@ -122,44 +122,44 @@ class ChurnController(SteppedController):
         for _ in range(stranded):
             self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + search_tuning.LEAST_TIMEOUT))
 
-    def _until_served(self, ask: Callable[[str, int | None], TargetedRequest], servers: Sequence[str]) -> Attempt:
-        """Ask one server after the other. Requests cost CPU time, so they get rarer during a long election."""
-        began, errands = self._now, list[TargetedRequest]()
+    def _until_served(self, send: Callable[[str, int | None], TargetedRequest], servers: Sequence[str]) -> Attempt:
+        """Try the servers in turn until one succeeds. Requests cost CPU time, so back off during a long election."""
+        began, attempts = self._now, list[TargetedRequest]()
 
         def is_served() -> bool:
-            return any(each.has_succeeded for each in errands)
+            return any(each.has_succeeded for each in attempts)
 
         for server in cycle(sorted(servers, key=lambda each: each not in self._serving)):
             if is_served() or self._now >= began + self._patience:
                 break
             gap = max(search_tuning.PROBE_GAP, int(search_tuning.PROBE_GROWTH * (self._now - began)))
-            if all(each.is_over for each in errands if each.server == server):
-                errands.append(ask(server, min(self._timeout, self._short + 2 * gap)))
+            if all(each.is_over for each in attempts if each.server == server):
+                attempts.append(send(server, min(self._timeout, self._short + 2 * gap)))
             yield Until(self._now + gap, is_served)
         self._requests.forget()
         return is_served()
 
     def _read_owed(self) -> Steps:
-        """The second round has the keys in which servers have differed, and those of clients that had to reconnect."""
+        """Send pending reads. A second round covers keys on which servers differed, and clients that reconnected."""
         for _ in range(2):
             reads = (self._requests.read_owed(server, self._short) for server in self._asked)
-            yield from self._finish([errand for errands in reads for errand in errands])
+            yield from self._finish([read for batch in reads for read in batch])
 
     def _read_everywhere(self) -> Steps:
-        """A server that answers only while it leads is not waited for longer than an election takes."""
+        """Read at each server. Wait no longer than an election, because a server may respond only while it leads."""
         self._patience = self._election
         for server in self._asked:
             yield from self._until_served(self._requests.read, [server])
         yield from self._read_owed()
 
-    def _finish(self, errands: Sequence[TargetedRequest]) -> Steps:
-        """Wait for the answers. A server that fails at one errand is spared the others."""
+    def _finish(self, pending: Sequence[TargetedRequest]) -> Steps:
+        """Wait for the requests. If one fails, drop the unsent requests for the same server."""
         end = self._now + self._election
-        while errands and self._now < end:
-            yield Until(end, lambda: any(each.is_over for each in errands))  # noqa: B023
-            for failed in (each for each in errands if each.is_over and not each.has_succeeded):
+        while pending and self._now < end:
+            yield Until(end, lambda: any(each.is_over for each in pending))  # noqa: B023
+            for failed in (each for each in pending if each.is_over and not each.has_succeeded):
                 self._requests.forget(failed.server)
-            errands = [each for each in errands if not each.is_over]
+            pending = [each for each in pending if not each.is_over]
 
     # The faults
 
@@ -203,7 +203,7 @@ class ChurnController(SteppedController):
         yield from self._count(packets, self._short)
 
     def _count_in_election(self, packets: int) -> Steps:
-        """The server that speaks first has begun the election. If the leader has stayed, this counts in a catch-up."""
+        """Count packets in an election, which the first sender began. If the leader stayed, count in a catch-up."""
         if self._leader in self._absent:
             yield from self._sleep(search_tuning.ECHO)
         yield from self._count(packets, self._election)
@@ -211,7 +211,7 @@ class ChurnController(SteppedController):
             self._leader = self.count.first_sender or self._present[0]
 
     def _find_leader(self) -> Steps:
-        """While clients rest, a leader speaks first. Roles are surer, but an old one may still be shown for a while."""
+        """Identify the leader. It sends first while clients are idle. Roles are more reliable, but may be stale."""
         count = self.count
         has_roles = any(server.role for server in count.servers.values())
         count.begin(1, self._present, self._now)
@@ -235,13 +235,13 @@ class ChurnController(SteppedController):
         self._changed_at = self._now
         returner = self._make_room(scene)
         self._restart(scene, survivor, returner)
-        way = scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returner) else "partition"
-        shape = "isolate" if way == "partition" else ""
-        self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
+        fault_type = scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returner) else "partition"
+        shape = "isolate" if fault_type == "partition" else ""
+        self._absent[leaver] = self._inject(family=fault_type, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
         self._strand_writes(scene, leaver)
         packets = len(self.count.packets)
         ending = scene.ends_at if self.count.is_complete else "packets"
-        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner, ending=ending))
+        self.changes.append(Change(packets, bool(scene.writes), leaver, fault_type, returner, ending=ending))
 
     def _make_room(self, scene: Scene) -> str:
         """Bring a server back if a whole minority is absent. Returns its name, or ""."""
@@ -256,16 +256,16 @@ class ChurnController(SteppedController):
         talkers = self.count.packets[-1] if self.count.packets else self._present
         return sorted(talkers, key=lambda name: name != self._leader)[:2]
 
-    def _may_stop_another(self, way: Way, returner: str) -> bool:
+    def _may_stop_another(self, fault_type: Way, returner: str) -> bool:
         """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
         servers = self.count.servers
         stopped = [
             name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
         ]
-        return all(len(stopped) < limit(way, tolerance) for tolerance in self._tolerances)
+        return all(len(stopped) < limit(fault_type, tolerance) for tolerance in self._tolerances)
 
     def _restart(self, scene: Scene, survivor: str, returner: str) -> None:
-        """Only if all servers run. For the fault model, a server is down until it serves again."""
+        """Inject the scene's restart if all servers are running. The fault model counts one as down until it serves."""
         on = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
         if on and all(each.up and not each.tries and not each.blocked for each in self.count.servers.values()):
             family, delay = ("power", search_tuning.AT_ONCE) if scene.loses_power else ("kill", 0)
@@ -277,7 +277,7 @@ class ChurnController(SteppedController):
         self._changed_at = self._now
         yield from self._sleep(search_tuning.AT_ONCE)
 
-    # What is known of the system
+    # Observations of the system
 
     def _leads(self, name: str) -> bool:
         server = self.count.servers[name]
@@ -293,7 +293,7 @@ class ChurnController(SteppedController):
 
     @property
     def _asked(self) -> list[str]:
-        """The servers that have clients and are not away. They may be outside the walk's group, as a gateway is."""
+        """The present servers that have clients. They may be outside the churn group, as a gateway is."""
         return [name for name in dict.fromkeys(self._requests.owed.contacts) if name not in self._absent]
 
     @property
@@ -308,7 +308,7 @@ class ChurnController(SteppedController):
 
     @property
     def _short(self) -> int:
-        """A time within which a server that serves very likely answers."""
+        """A timeout within which a working server very likely responds."""
         if not self._longest_wait:
             return self._timeout
         return min(self._timeout, search_tuning.SLACK * (self._requests.latency + search_tuning.LEAST_TIMEOUT))

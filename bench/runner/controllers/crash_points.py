@@ -1,10 +1,10 @@
-"""The course of an aimed run: moves bring the servers into their rare phases, and the aimer stops them there.
+"""Runs crash-point injection. *Moves* drive servers into rare phases, where `CrashPointSelector` stops them.
 
     moves    depose ────── idle ── burst ─────── restart ──── lag ─────── depose …
-    aimer          kill kill    kill   power kill       kill         kill
+    selector       kill kill    kill   power kill       kill         kill
 
-No move knows anything of the server. The next one begins when all servers are ready and all clients were served. If
-that does not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
+Moves need no knowledge of the server. Each starts once all servers are ready and all clients were served. If that does
+not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -27,7 +27,7 @@ from .stepped import UNTIL_UNDONE, SteppedController, Steps
 
 
 class CrashPointController(SteppedController):
-    """The world tells `aimer` of the points."""
+    """Runs the moves, while the runtime reports crash points to the selector."""
 
     def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: CrashPointRequests, first: int) -> None:
         self._failover = model.failover or PATIENCE
@@ -60,11 +60,11 @@ class CrashPointController(SteppedController):
         self._disturbed = now
 
     def crashed(self, excuse: str) -> None:
-        """A server that ends after skipped time has a deadline of its own, and would end each time."""
+        """Stop skipping time if a skip made a server exit. That server has a deadline, and would exit every time."""
         self._may_idle &= excuse != "idle"
         super().crashed(excuse)
 
-    # The course
+    # The sequence of moves
 
     def _course(self) -> Steps:
         for move in self._moves():
@@ -76,16 +76,16 @@ class CrashPointController(SteppedController):
 
     def _moves(self) -> Iterator[Move]:
         """The last restart shows damage that a server notices only when it reads its files again."""
-        aimer = self.aimer
+        selector = self.aimer
         for _ in range(ROUNDS if self._aim.most else 1):
-            before = len(aimer.faults)
-            yield from (move for move in self._aim.moves if not (aimer.faults and aimer.is_done))
-            aimer.level += len(aimer.faults) - before < FEW
-        if aimer.faults and "restart" in self._aim.moves:
+            before = len(selector.faults)
+            yield from (move for move in self._aim.moves if not (selector.faults and selector.is_done))
+            selector.level += len(selector.faults) - before < FEW
+        if selector.faults and "restart" in self._aim.moves:
             yield "restart"
 
     def _calm(self) -> Steps:
-        """Wait until all is well for a second, or in vain."""
+        """Wait at least a second after the last fault, and then until the system has recovered or time runs out."""
         last = self._disturbed
         yield Until(last + SECOND)
         yield Until(last + REJOIN, lambda: not self.aimer.interrupted)
@@ -100,7 +100,7 @@ class CrashPointController(SteppedController):
     # The moves
 
     def _depose(self) -> Steps:
-        """The leader is cut off with writes that no other server has, and must give them up when it is back."""
+        """Isolate the leader with unreplicated writes, which it must discard when it returns."""
         if len(self._names) < 2 or not self._has_failovers:
             return
         by_writes = self._deposes_by_writes and not self._leader()
@@ -120,7 +120,7 @@ class CrashPointController(SteppedController):
         yield from self._sleep(SECOND)
 
     def _idle(self) -> Steps:
-        """Slow timers run out: those of snapshots, purges and checkpoints."""
+        """Skip time, so that the slow timers of snapshots, purges and checkpoints fire."""
         if self._may_idle:
             self._inject(family="idle", delay=IDLE, lasts=DOWN)
             yield from self._sleep(SECOND)
@@ -135,7 +135,7 @@ class CrashPointController(SteppedController):
         yield from self._sleep(SECOND - DOWN)
 
     def _oversleep(self) -> Steps:
-        """A server is down during all skips of a control, so that its start finds all its data old."""
+        """In a control run, skip all the time while a server is down, so that all its data is old when it starts."""
         stop = self._aim.at_changes or "power"
         self._inject(
             family=stop, on=self._leader() or self._names[0], delay=AT_ONCE * (stop == "power"), lasts=2 * DOWN
@@ -145,24 +145,24 @@ class CrashPointController(SteppedController):
         yield from self._sleep(SECOND)
 
     def _burst(self) -> Steps:
-        """Files fill, and are replaced or compacted."""
+        """Send a burst of requests, so that files fill up and are rotated or compacted."""
         self._requests.is_burst = True
         yield from self._serve(BURST)
         self._requests.is_burst = False
 
     def _restart(self) -> Steps:
-        """A server shows the steps of its recovery. The best one for that is the one that was stopped last."""
+        """Restart a server to exercise its recovery code, preferring the one that was stopped last."""
         self._inject(family="kill", on=self.aimer.last_server or self._leader() or self._names[0], lasts=DOWN)
         yield from self._sleep(2 * DOWN)
 
     def _blackout(self) -> Steps:
-        """The power fails at no particular point, which finds a server that never syncs."""
+        """Cut the power at an arbitrary moment, which exposes a server that never syncs."""
         self._inject(family="power", delay=AT_ONCE, lasts=DOWN)
         yield from self._sleep(2 * DOWN)
         self.aimer.is_held = False
 
     def _lag(self) -> Steps:
-        """A follower is away while the others write and compact, and must then catch up."""
+        """Keep a follower down while the others write and compact, so that it must catch up."""
         if len(self._names) < 3:
             return
         follower = [name for name in self._names if name != self._leader()][-1]
@@ -203,9 +203,9 @@ class CrashPointController(SteppedController):
         return list(self.aimer.servers)
 
     def _serve(self, operations: int) -> Steps:
-        """Wait until so many further operations have succeeded, or in vain."""
-        wanted = self._requests.successes + operations
-        yield Until(self._now + self._patience, lambda: self._requests.successes >= wanted)
+        """Wait for this number of further successful operations, or until time runs out."""
+        target = self._requests.successes + operations
+        yield Until(self._now + self._patience, lambda: self._requests.successes >= target)
 
     def _last_writer(self) -> str:
         """The replica that has acknowledged the latest write, or else the first one."""

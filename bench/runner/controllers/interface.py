@@ -1,4 +1,4 @@
-"""The course of a fault phase: the part that decides by the state of the run when faults begin and end."""
+"""The interface of a controller, which starts and ends faults depending on the state of the run."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -10,45 +10,45 @@ from ...runtimes.actions import Action
 
 
 class FaultController(Protocol):
-    """`FaultPhase` begins the faults that have a time, and leaves the others to its course. Times are nanoseconds."""
+    """`FaultPhase` starts timed faults, and delegates the others to its controller. Times are in nanoseconds."""
 
     @property
     def warnings(self) -> Sequence[str]: ...
 
     def begin(self, now: int) -> None:
-        """The fault phase begins."""
+        """Called when the fault phase begins."""
 
     def end(self) -> None:
-        """The fault phase is over."""
+        """Called when the fault phase ends."""
 
     def is_due(self, fault: Fault, now: int) -> None:
-        """The time of an outage has come. The course decides when it begins."""
+        """Called at an outage's scheduled time. The controller decides when it actually starts."""
 
     def actions(self, now: int) -> list[Action]:
-        """The actions that are due."""
+        """Return the actions that are due."""
 
     def wake(self, now: int, latest: int) -> int:
-        """When to call `actions` again, if nothing is reported before, and not after `latest`."""
+        """Return when to call `actions` again if no event arrives first. The result is at most `latest`."""
 
     def deadline(self, now: int) -> int:
-        """When the fault phase ends at the latest, as far as that is known by now."""
+        """Return the latest end of the fault phase, as currently known."""
 
     def began(self, unit: Unit, now: int) -> bool:
-        """A fault has begun. Returns whether the course decides when it ends."""
+        """Called when a fault has started. Return whether the controller decides when it ends."""
 
     def failed_over(self, unit: int, now: int) -> None:
-        """Another server leads in place of the one that this unit has hit."""
+        """Called when a new leader has replaced the one that this fault hit."""
 
     def ended(self, unit: int, now: int) -> None:
-        """A fault has ended."""
+        """Called when a fault has ended."""
 
     def crashed(self, excuse: str) -> None:
-        """A server has ended by itself. `excuse` is the family of a fault that allows this, or ""."""
+        """Called when a server has crashed. `excuse` is the fault type that permits the crash, or ""."""
 
 
 @dataclass(frozen=True)
 class Until:
-    """The course waits until this time, or until the condition is true."""
+    """Yielded by a controller to wait until `time`, or until `condition` holds."""
 
     time: int
     condition: Callable[[], object] = lambda: False

@@ -1,7 +1,7 @@
-"""Adapts the walk (churn.py) to Python nodes and asyncio services.
+"""Adapts quorum churn (churn.py) to Python nodes and asyncio services.
 
-Their clients choose a server themselves and retry, so requests cannot be addressed. In return, the simulator shows
-what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers hear of it.
+Their clients choose a server themselves and retry, so a request cannot target a server. However, the simulator sees
+what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers know.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,7 +21,7 @@ from .interface import Until
 from .stepped import UNTIL_UNDONE, Steps
 
 _SIDE_FAULT: Final = UNTIL_UNDONE - 1
-"""The duration of other faults that the course ends itself. Only one fault per scene lasts `UNTIL_UNDONE`."""
+"""The duration of other faults that the controller ends. Only one fault per scene lasts `UNTIL_UNDONE`."""
 
 
 class NodeWalkCourse(ChurnController):
@@ -42,7 +42,7 @@ class NodeWalkCourse(ChurnController):
 
     @property
     def reported_changes(self) -> tuple[()]:
-        """None, because the trace shows each fault next to the message that triggered it."""
+        """Empty, because the trace shows each fault next to the message that triggered it."""
         return ()
 
     # The requests
@@ -66,11 +66,11 @@ class NodeWalkCourse(ChurnController):
                 return False
         return True
 
-    def _complete(self, errand: TargetedRequest) -> Attempt:
+    def _complete(self, request: TargetedRequest) -> Attempt:
         """One request at a time reuses one client, which already knows the leader."""
-        yield Until(self._now + self._patience, lambda: errand.is_over)
+        yield Until(self._now + self._patience, lambda: request.is_over)
         self._requests.forget()
-        return errand.has_succeeded
+        return request.has_succeeded
 
     def _start_requests(self, scene: Scene) -> None:
         if scene.writes or not self._requests.in_flight:
@@ -141,12 +141,12 @@ class NodeWalkCourse(ChurnController):
         self._inject(family="kill", on=others, lasts=self._failover)
         yield from self._sleep(self._failover + search_tuning.AT_ONCE)
 
-    def _set_message_faults(self, wanted: Sequence[MessageFault]) -> None:
+    def _set_message_faults(self, enabled: Sequence[MessageFault]) -> None:
         for name, (family, shape, rate, relative_delay) in search_tuning.MESSAGE_FAULTS.items():
             is_active = name in self._message_faults
-            if is_active and name not in wanted:
+            if is_active and name not in enabled:
                 self._outbox.append(Undo(self._message_faults.pop(name)))
-            elif not is_active and name in wanted:
+            elif not is_active and name in enabled:
                 delay = int(relative_delay * self._failover)
                 self._message_faults[name] = self._inject(
                     family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT
@@ -213,7 +213,7 @@ class NodeWalkCourse(ChurnController):
         yield from self._sleep(pause)
 
     def _hide(self, server: str) -> Steps:
-        """Otherwise retries give both sides of the partition the same commands, and their logs do not diverge."""
+        """Cut the server off from clients too. Otherwise retries give both sides the same commands, and equal logs."""
         yield from self._sleep(search_tuning.BEFORE_HIDING)
         side = ",".join(name for name, fault in self._absent.items() if fault == self._absent[server])
         self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT)

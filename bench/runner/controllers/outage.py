@@ -1,13 +1,14 @@
-"""The course of an outage, a fault for which the run waits (nemesis/planning/outages.py).
+"""Runs outages: faults during which the run waits for a failover (nemesis/planning/outages.py).
 
     calm ──▶ (onset) ──▶ away ──▶ recovery
 
-It is calm until clients were served. Then the server is away until a failover was seen and somewhat longer, or until
-the bound. If the test has few operations, they are spread over the stages. Other faults may wait for the moments
-`outage`, `failover` and `return` (nemesis/planning/combinations.py). An outage that waits for a `return` has no calm.
+The calm lasts until clients were served. The server is then away until shortly after a failover, or until the fault's
+maximum duration. If the test has few operations, they are spread over these stages. Other faults may wait for the
+trigger events `outage`, `failover` and `return` (nemesis/planning/combinations.py). An outage that is triggered by a
+`return` normally skips the calm.
 
-In real time a fault needs time to begin, and in a running cluster it counts only once a symptom is seen. Clients go on
-during this onset, because their operations may be the only thing that shows the fault.
+In real time, a fault takes a while to start, and in a running cluster it counts only once a symptom appears. Clients
+keep working during this onset, because their operations may be the only sign of the fault.
 """
 
 from collections.abc import Sequence
@@ -30,10 +31,10 @@ SERVED: Final = 8
 STALL: Final = 250 * MILLISECOND
 """A client that has waited this long for a success is not served."""
 GROWTH: Final = 0.25
-"""Gaps between operations grow with this part of the time so far, so that a quick failover is seen quickly."""
+"""The gap between operations as a fraction of the elapsed time, so that a fast failover is detected early."""
 ENDS_AT_A_WRITE: Final = 1 / 3
 FIRST_WRITES: Final = (1, 1, 2)
-"""The share of outages with haste that end when a write is answered, and the number of that write."""
+"""The share of `Haste` outages that end at an acknowledged write, and the choices for that write's number."""
 
 
 @dataclass(frozen=True)
@@ -58,10 +59,12 @@ class Stage:
 
 @dataclass(frozen=True)
 class Haste:
-    """An outage with haste saves its operations for the moments after the failover, and then lasts only its `linger`.
+    """Makes an outage save its operations for just after the failover, and then last only for its `linger`.
 
-    It begins in the middle of the calm's last operation, after this `part` of the time that the one before it took.
-    It ends sooner if so many `writes` are answered, when the followers may not even know that they are committed.
+    Attributes:
+        part: How far into the calm's last operation the outage starts, as a fraction of the previous latency.
+        writes: If set, the outage ends after this many writes are acknowledged following the failover. Followers may
+            not yet know that they are committed.
     """
 
     part: float
@@ -69,19 +72,20 @@ class Haste:
 
 
 def recovery(away: int) -> int:
-    """The time that a simulated system gets after an outage of this length: it notices the end as slowly."""
+    """Return a simulated system's recovery time. One that is slow to detect an outage is slow to detect its end."""
     return away // 3
 
 
 class Outages:
-    """A `FaultController` that carries out the outages of a plan, one at a time, with the faults that wait for their
-    moments.
+    """A `FaultController` that runs a plan's outages one at a time, with the faults that they trigger.
 
-    The fault phase lasts for the outline's time, and longer by the outages if the test is `open_ended`. `length` is the
-    time that the finished outages have taken, `finished` their number, and `warnings` tell of failovers that
-    did not come.
+    The fault phase lasts for the outline's time, plus the outages if the test is `open_ended`. If the test
+    `is_counted`, it continues until no operation has succeeded for the test's `time`.
 
-    If the test `is_counted`, the phase goes on until no operation has succeeded for the test's `time`.
+    Attributes:
+        length: The total duration of the finished outages.
+        finished: Their number.
+        warnings: Messages about failovers that did not happen.
     """
 
     def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
@@ -104,15 +108,13 @@ class Outages:
         self._is_counted = test.is_counted
         self._extended_end = 0
         self._wake: int | None = None
-        """The time of the present outage's next action; None while the world is carrying one out."""
+        """The time of the current outage's next action, or None while the runtime is performing one."""
         self._cut = self._in_vain = False
 
     def begin(self, now: int) -> None:
-        """The fault phase begins."""
         self._last, self._end = now, now + self._outline.time
 
     def end(self) -> None:
-        """The fault phase is over."""
         self.current = None
         self._moments.clear()
 
@@ -122,7 +124,6 @@ class Outages:
         return self.current is not None and self.current.stage.name == "away"
 
     def wake(self, now: int, latest: int) -> int:
-        """When to call `actions` again, if no operation completes before, and not after `latest`."""
         latest = self._moments.wake(latest)
         if self.current is not None and self._wake is not None and self._wake > now:
             return min(latest, self._wake)
@@ -135,21 +136,20 @@ class Outages:
         return max(self._end, self._extended_end)
 
     def is_due(self, fault: Fault, now: int) -> None:
-        """The time of an outage has come. Real servers get time to recover from the outage before it."""
+        """Start an outage's calm stage. In real time, servers get time to recover from the previous outage."""
         self._reserve()
         calm = Stage("calm", now, self._end, self._left - self._left // 4)
         self.current = Outage(fault, self._test.clients, calm, self._haste(fault))
         self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
 
     def actions(self, now: int) -> list[Action]:
-        """The actions that are due."""
         actions = self._moments.actions(now)
         if self.current is not None and self._wake is not None and now >= self._wake:
             actions += self._go_on(self.current, now)
         return actions
 
     def began(self, unit: Unit, now: int) -> bool:
-        """A fault has begun. Returns whether it is an outage, whose end is decided here."""
+        """Start the `away` stage if this fault is the current outage, and return whether it is."""
         fault = unit.fault
         if fault.outage and self.current is None:
             self.is_due(fault, now)  # It had a trigger.
@@ -158,21 +158,20 @@ class Outages:
         lasts = fault.lasts if unit.nodes or unit.grudge else 0
         if self._in_vain:
             lasts = min(lasts, fault.linger)
-        most = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
-        self._cut = most < lasts
-        self.current.begin(unit, now, min(lasts, most), self._left)
+        max_duration = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
+        self._cut = max_duration < lasts
+        self.current.begin(unit, now, min(lasts, max_duration), self._left)
         self._wake = self.current.stage.end
         self._reach("outage", fault.unit, now)
         return True
 
     def failed_over(self, unit: int, now: int) -> None:
-        """Another server leads in place of the one that this unit has hit."""
         if self.current is not None and self.current.fault.unit == unit:
             self.current.failed_over(now, self._left)
             self._follow(self.current, now)
 
     def ended(self, unit: int, now: int) -> None:
-        """A fault has ended."""
+        """Start the recovery stage if this fault is the current outage."""
         outage = self.current
         if outage is None or outage.fault.unit != unit or outage.start is None:
             return
@@ -187,7 +186,7 @@ class Outages:
             self._end += max(0, self._wake - outage.start - outage.fault.linger)
 
     def crashed(self, excuse: str) -> None:
-        """The plan goes on."""
+        """Do nothing: the schedule continues after a crash."""
 
     def next_operation(self) -> int:
         """The earliest time of the next operation, so that each stage of an outage gets some."""
@@ -211,14 +210,14 @@ class Outages:
         return max(0, self._unused - self._reserved)
 
     def _reserve(self) -> None:
-        """An outage is due. It gets an equal share of the operations that the schedule does not need."""
+        """Give the next outage an equal share of the operations that the schedule does not need."""
         if self._outline.for_schedule is not None:
             for_outages = max(0, self._unused - int(self._outline.for_schedule * self._test.operations))
             self._reserved = self._unused - for_outages // max(1, self._to_come)
             self._to_come -= 1
 
     def _haste(self, outage: Fault) -> Haste | None:
-        """One of many outages has few operations. Some end at one of the new leader's first writes."""
+        """Return the `Haste` for one of several outages, each of which has few operations. A single outage has none."""
         if not self._is_one_of_many:
             return None
         random = stream(self._test.seed, "nemesis", "haste", str(outage.unit))
@@ -247,11 +246,10 @@ class Outages:
             return []
         self.is_due(following, now)
         if self._is_one_of_many and not outage.is_served:
-            return []  # There is nobody to take away yet, so it begins with a calm.
+            return []  # No server is serving yet, so start with a calm.
         return self._inject(now)
 
     def _inject(self, now: int) -> list[Action]:
-        """The fault of the present outage is to begin."""
         assert self.current is not None
         self._wake = None
         if self._real_time:
@@ -259,19 +257,19 @@ class Outages:
         return [Inject(self.current.fault)]
 
     def _reach(self, moment: TriggerEvent, unit: int, now: int) -> None:
-        """A moment of an outage has come. An outage that waits for its `return` cuts the recovery short."""
+        """Fire a trigger event. An outage that waits for this one's `return` cuts the recovery short."""
         if following := self._moments.reach(moment, unit, now):
             self._next_outage, self._wake = following
 
     def _follow(self, outage: "Outage", now: int) -> None:
-        """A failover moves the end of the outage."""
+        """Update the wake-up time, which a failover may have moved, and fire the `failover` trigger if one was seen."""
         if outage.stage.name == "away" and self._wake is not None:
             self._wake = outage.stage.end
             if outage.seen:
                 self._reach("failover", outage.fault.unit, now)
 
     def _warn(self, outage: "Outage") -> None:
-        """The outage ends. If it has waited in vain, later ones do not wait."""
+        """Warn if an outage ends without the expected failover. Later outages then do not wait for one."""
         waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
         if outage.seen or self._in_vain or not waited or not outage.fault.linger:
             return
@@ -314,10 +312,13 @@ class Rationed:
 
 
 class Outage:
-    """One outage from the time when it is due. `stage` says how far it is. Times are nanoseconds.
+    """The state of one outage from the time at which it is due. Times are in nanoseconds.
 
-    `start` is when its fault began, `seen` whether there was a failover since, `by_roles` whether roles show it.
-    `is_served` is whether the last operation that ended has succeeded.
+    Attributes:
+        start: When its fault began.
+        seen: Whether a failover was detected since then.
+        by_roles: Whether failovers are detected from server roles, rather than from client responses.
+        is_served: Whether the last completed operation succeeded.
     """
 
     def __init__(self, fault: Fault, clients: int, calm: Stage, haste: Haste | None) -> None:
@@ -346,20 +347,24 @@ class Outage:
         return self._successes >= SERVED or left <= self.stage.keep
 
     def hesitate(self) -> int:
-        """The calm is over. Returns how much later the fault begins, and 0 from then on."""
+        """Return the delay from the end of the calm to the fault. Later calls return 0."""
         if self._haste is None:
             return 0
         delay, self._haste = int(self._haste.part * min(self._latency, STALL)), replace(self._haste, part=0)
         return delay
 
     def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
-        """The fault has begun, and lasts this long at most."""
+        """Enter the `away` stage for at most `lasts`, with `left` operations remaining."""
         self.fault, self.start, self.by_roles = unit.fault, now, unit.deposes
         saves = self._haste is not None and unit.deposes
         self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
 
     def failed_over(self, now: int, left: int) -> None:
-        """Another server has taken over. The fault goes on for half as long again, and for its `linger` at least."""
+        """Reschedule the end after a failover.
+
+        The fault continues for half its elapsed time, or its `linger` if longer, within its original limit. With
+        `Haste`, it continues for exactly its `linger`.
+        """
         linger = self.fault.linger
         if self.stage.name != "away" or self.start is None or not linger or self.seen:
             return
@@ -371,7 +376,7 @@ class Outage:
             self.stage = Stage("away", now - linger // 100, now + linger, left // 5)
 
     def update(self, update: Update, left: int) -> None:
-        """Watch the clients: without roles, a failover is when most of them were not served, and one is again."""
+        """Track client progress. Without roles, infer a failover if most clients stalled and one succeeds again."""
         op, completion = update.op, update.completion
         if completion is None:
             if self.stage.name == "away":
@@ -392,7 +397,7 @@ class Outage:
                 self.stage = Stage("away", None, now, left)
         since, first = self._unserved.get(thread, (now, f))
         if f in READS and first not in READS:
-            return  # A server may answer reads without a leader.
+            return  # A server may serve reads without a leader.
         if not self.by_roles and now - since >= STALL:
             stalled = sum(now - time >= STALL for time, _ in self._unserved.values())
             if 2 * stalled > self._clients:

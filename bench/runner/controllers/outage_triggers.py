@@ -1,4 +1,4 @@
-"""The faults that wait for the moments of an outage: `outage`, `failover` and `return`."""
+"""Starts the faults that wait for an outage's trigger events: `outage`, `failover` and `return`."""
 
 import heapq
 from collections.abc import Sequence
@@ -9,15 +9,15 @@ from ...runtimes.actions import Action, Inject
 
 
 class Moments:
-    """Begins each of these faults when its moment has come and its `wait` is over. Times are nanoseconds."""
+    """Starts each such fault once its trigger has fired and its `wait` has passed. Times are in nanoseconds."""
 
     def __init__(self, plan: Sequence[Fault]) -> None:
         self._following = [fault for fault in plan if fault.in_outage]
         self._soon: list[tuple[int, int, Fault]] = []
-        """The faults whose moment has come, by the time at which they begin."""
+        """A heap of the triggered faults, ordered by start time."""
 
     def reach(self, moment: TriggerEvent, unit: int, now: int) -> tuple[Fault, int] | None:
-        """A moment of this outage has come. Returns the outage that has waited for it and its time, if there is one."""
+        """Fire a trigger event of outage `unit`. If it triggers another outage, return that and its start time."""
         next_outage = None
         for fault in tuple(self._following):
             at = fault.at
@@ -42,6 +42,6 @@ class Moments:
         return actions
 
     def clear(self) -> None:
-        """No further fault is to begin."""
+        """Cancel all faults that have not started."""
         self._following.clear()
         self._soon.clear()

@@ -1,6 +1,6 @@
-"""The clock of the plan. It stands still while faults have to wait, so all later faults come that much later.
+"""The fault schedule's clock. It pauses while faults must wait, which delays all later faults equally.
 
-Faults wait during an outage (outage.py), and in real time until clients are served again (nemesis/pacing.py).
+Faults wait during an outage (outage.py), and in real time until clients are served again (`FaultPacer`).
 """
 
 from typing import Final
@@ -14,9 +14,9 @@ NEVER: Final = 1 << 200
 
 
 class PlanClock:
-    """Translates between the times of a plan and those of the world. `now` is always the world's (nanoseconds).
+    """Converts between schedule time and runtime time. `now` is always on the runtime's clock, in nanoseconds.
 
-    `waited` is how long the clock stood until clients were served again. Without a `pacer` it never waits for that.
+    `waited` is the total time spent waiting for clients to be served again. Without a `pacer`, it stays 0.
     """
 
     __slots__ = ("_late", "_now", "_outages", "_pacer", "waited")
@@ -29,11 +29,11 @@ class PlanClock:
         self._now = 0
 
     def begin(self, now: int) -> None:
-        """The time 0 of the plan is now."""
+        """Make `now` time 0 of the schedule."""
         self._now = self._late = now
 
     def pass_time(self, now: int) -> None:
-        """The world's clock has gone on."""
+        """Advance to `now`. While the clock is paused, the elapsed time delays the schedule."""
         if self.stands:
             self._late += now - self._now
             self.waited += 0 if self._outages.current else now - self._now
@@ -49,12 +49,12 @@ class PlanClock:
         return self._now - self._late
 
     def when(self, planned: int) -> int:
-        """The world's time for a time of the plan, unless the clock stands before."""
+        """Convert a schedule time to the runtime's clock, assuming no further pause."""
         return planned + self._late
 
     @property
     def stands(self) -> bool:
-        """Whether the faults of the plan wait, for any reason."""
+        """Whether the clock is paused, for an outage or until clients are served."""
         return self._outages.current is not None or self.waits_for_service
 
     @property
@@ -73,7 +73,7 @@ class PlanClock:
             self._pacer.expect(recovery)
 
     def wait_for_service(self) -> None:
-        """The `limit` has come, and all faults are ended."""
+        """Pause until clients are served. Called when `limit` is reached and all faults are ended."""
         if self._pacer is not None:
             self._pacer.end(self._time_without_outages)
 

@@ -4,7 +4,7 @@
                           outage        failover       return
     clients   round  read all  write      round        round     read all  write
 
-The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck for good.
+The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck.
 The requests of clients never depend on a fault that has not begun, so that a further fault changes nothing before it.
 """
 
@@ -27,9 +27,9 @@ from .outage_triggers import Moments
 from .plan_clock import NEVER
 
 REST: Final = (1 / 200, 1 / 3)
-"""The bounds of the quiet time after an outage, as parts of the time scale."""
+"""The bounds of the quiet time after an outage, as fractions of the time scale."""
 LAST_ROUND: Final = 2 / 3
-"""After this part of an outage there is a round, if no failover was seen."""
+"""If no failover was seen after this fraction of an outage, clients run a round."""
 
 
 class ScenarioController:
@@ -55,16 +55,14 @@ class ScenarioController:
         self._outbox: list[Action] = []
         self._steps = self._course()
         self._until: Until | None = Until(0)
-        """The time or condition that ends the present step. None once the course is over."""
+        """The time or condition that ends the current step, or None after the last step."""
 
     # The faults
 
     def begin(self, now: int) -> None:
-        """The fault phase begins."""
         self._now = now
 
     def end(self) -> None:
-        """The fault phase is over."""
         self._until = self._current = None
         self._moments.clear()
 
@@ -73,7 +71,6 @@ class ScenarioController:
         self._outages.append(fault)
 
     def actions(self, now: int) -> list[Action]:
-        """The actions that are due."""
         self._now = now
         while self._until is not None and (now >= self._until.time or self._until.condition()):
             self._until = next(self._steps, None)
@@ -81,34 +78,29 @@ class ScenarioController:
         return self._moments.actions(now) + actions
 
     def wake(self, now: int, latest: int) -> int:
-        """When to call `actions` again, if nothing is reported before, and not after `latest`."""
         return self._moments.wake(latest if self._until is None else min(latest, self._until.time))
 
     def deadline(self, now: int) -> int:
-        """When the fault phase ends at the latest, as far as that is known by now."""
         return now if self._until is None else now + self._patience
 
     def began(self, unit: Unit, now: int) -> bool:
-        """A fault has begun. Returns whether it is an outage, whose end is decided here."""
         if unit.fault.outage:
             self._current, self._has_failed_over = unit, False
             self._moments.reach("outage", unit.fault.unit, now)
         return unit.fault.outage
 
     def failed_over(self, unit: int, now: int) -> None:
-        """Another server leads in place of the one that this unit has hit."""
         if self._is_current(unit):
             self._has_failed_over = True
             self._moments.reach("failover", unit, now)
 
     def ended(self, unit: int, now: int) -> None:
-        """A fault has ended."""
         if self._is_current(unit):
             following = self._moments.reach("return", unit, now)
             self._current, self._sequel = None, following and following[0]
 
     def crashed(self, excuse: str) -> None:
-        """The plan goes on."""
+        """Do nothing: the schedule continues after a crash."""
 
     # The requests
 
@@ -118,7 +110,7 @@ class ScenarioController:
     def update(self, update: Update) -> None:
         self._rounds.update(update)
 
-    # The course
+    # The sequence of steps
 
     def _course(self) -> Iterator[Until]:
         last = "start"
@@ -137,7 +129,7 @@ class ScenarioController:
                 last, outage, self._sequel = str(outage.unit), self._sequel, None
 
     def _calm(self, random: Random) -> Iterator[Until]:
-        """A round at once, and a read of all keys after the servers had some time. It ends if one does not succeed."""
+        """Run a round, let the servers rest, and read all written keys. Stop early if clients are not served."""
         rounds = self._rounds
         rounds.round(self._now, witnesses=WITNESSES if self._has_failed_over else 1)
         yield Until(self._now + self._patience, lambda: rounds.is_done)
@@ -162,7 +154,7 @@ class ScenarioController:
         return "workload" if has_missed_leader and begun.lasts <= DENSE else self._traffic.get(planned.unit, "write")
 
     def _away(self, outage: Fault, traffic: Traffic) -> Iterator[Until]:
-        """The time of an outage. After a failover it ends when a write was answered and its `linger` is over."""
+        """Drive the clients during an outage. After a failover, wait for an acknowledged write and for its `linger`."""
         rounds, start = self._rounds, self._now
         end = start + outage.lasts
         if traffic in ("workload", "flood"):

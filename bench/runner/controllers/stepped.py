@@ -1,4 +1,4 @@
-"""The base of the courses that choose their own faults, and are written as one step after the other."""
+"""The base class of controllers that choose their own faults, written as generators that yield `Until` waits."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from .interface import Until
 from .plan_clock import NEVER
 
 UNTIL_UNDONE: Final = 3600 * SECOND
-"""The length of a fault that the course ends itself."""
+"""The nominal duration of a fault that the controller ends explicitly."""
 
 Steps = Iterator[Until]
 
@@ -37,7 +37,7 @@ class SteppedController(ABC):
         self._outbox: list[Action] = []
         self._steps = self._course()
         self._until: Until | None = Until(0)
-        """The time or condition that ends the present step. None once the course is over."""
+        """The time or condition that ends the current step, or None after the last step."""
 
     def begin(self, now: int) -> None:
         self._now, self._end = now, now + self._length
@@ -70,7 +70,7 @@ class SteppedController(ABC):
     def ended(self, unit: int, now: int) -> None: ...
 
     def failed_over(self, unit: int, now: int) -> None:  # noqa: B027
-        """Only outages are told of this."""
+        """Do nothing: failovers are reported only for outages."""
 
     def crashed(self, excuse: str) -> None:
         """Further faults would only hide the cause of a crash."""

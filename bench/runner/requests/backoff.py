@@ -1,7 +1,7 @@
-"""Lets a client whose operations fail rest for a while.
+"""Makes a client back off while its operations fail.
 
-A run has a fixed number of operations. A client that is refused at once, for example by a server that is down, would
-use them all up before a system with slow timers serves again.
+A run has a fixed number of operations. A client that is rejected immediately, for example by a server that is down,
+would use them all up before a system with slow timers recovers.
 """
 
 from dataclasses import replace
@@ -15,7 +15,7 @@ LONGEST: Final = SECOND
 
 
 class Backoff:
-    """The requests of a generator, by the threads that do not rest. A thread rests for as long as it has failed."""
+    """Wraps a generator. After a failure, a thread pauses for as long as it has been failing, up to `LONGEST`."""
 
     def __init__(self, generator: Generator) -> None:
         self._generator = generator

@@ -1,7 +1,7 @@
-"""The requests of a walk (controllers/churn.py). There are few, and each goes to a chosen server for a reason.
+"""The requests of quorum churn (controllers/churn.py). There are few, and each targets a specific server.
 
-Each batch of writes takes the key that was written longest ago, so a wrong value lasts until each server was read.
-A workload without reads and plain writes of single keys gives its own requests for both.
+Each batch of writes uses the least recently written key, so an incorrect value survives until each server is read. If a
+workload has no single-key reads and plain writes, its own requests are used instead.
 """
 
 from collections import defaultdict, deque
@@ -18,7 +18,7 @@ from ...definition.generators import Context, Generator, Request, Step, Update, 
 from .pending_reads import PendingReads
 
 RECENT: Final = 9
-"""The latency of a kind of operation is the median of so many."""
+"""An operation type's latency is the median of this many recent samples."""
 
 
 @dataclass(eq=False)
@@ -36,7 +36,7 @@ class TargetedRequest:
 
 
 class ChurnRequests:
-    """A generator that carries out errands. `writes` make plain writes, of one key after the other."""
+    """A generator that sends queued `TargetedRequest`s. `writes` are factories for plain writes to each key in turn."""
 
     def __init__(
         self,
@@ -64,7 +64,7 @@ class ChurnRequests:
     @property
     def in_flight(self) -> int:
         """The number of requests that were invoked and have not completed."""
-        return sum(not errand.is_over for errand in self._open.values())
+        return sum(not targeted.is_over for targeted in self._open.values())
 
     def route_to(self, server: str) -> None:
         """For clients that choose a server themselves: attribute all further requests to this one."""
@@ -93,7 +93,7 @@ class ChurnRequests:
             self._add(server, self._reconfigure(), None)
 
     def change_key(self) -> None:
-        """Further writes take the oldest key that no server owes, or else the oldest of all."""
+        """Direct later writes to the oldest key without pending reads, or else to the oldest of all."""
         written = self.owed.written
         by_age = [*(key for key in self.owed.reads if key not in written), *written]
         self._key = min(by_age, key=self.owed.is_owed, default=None)
@@ -104,41 +104,41 @@ class ChurnRequests:
             self._key = keys[(keys.index(self._key) + 1) % len(keys)]
 
     def forget(self, server: str | None = None) -> None:
-        """Drop the errands that no client has begun: all, or those of one server."""
-        for errand in self._waiting:
-            errand.is_over = server in (None, errand.server)
-        self._waiting = [errand for errand in self._waiting if not errand.is_over]
+        """Drop the unsent requests for one server, or for all servers."""
+        for targeted in self._waiting:
+            targeted.is_over = server in (None, targeted.server)
+        self._waiting = [targeted for targeted in self._waiting if not targeted.is_over]
 
     def next(self, context: Context) -> Step:
         waits = [Wait()]
         for thread in context.free:
-            errand = next((each for each in self._waiting if each.server == self.owed.contacts[thread]), None)
-            if errand is None:
+            targeted = next((each for each in self._waiting if each.server == self.owed.contacts[thread]), None)
+            if targeted is None:
                 continue
-            step = errand.request or self._workload.next(Context(context.now, (thread,), context.threads))
+            step = targeted.request or self._workload.next(Context(context.now, (thread,), context.threads))
             if isinstance(step, Request):
-                self._waiting.remove(errand)
-                self._open[thread] = errand
-                return replace(step, thread=thread, timeout=errand.timeout and _whole_milliseconds(errand.timeout))
+                self._waiting.remove(targeted)
+                self._open[thread] = targeted
+                return replace(step, thread=thread, timeout=targeted.timeout and _whole_milliseconds(targeted.timeout))
             if isinstance(step, Wait):
                 waits.append(step)
         return soonest(waits)
 
     def update(self, update: Update) -> None:
-        op, completion, errand = update.op, update.completion, self._open[update.thread]
+        op, completion, targeted = update.op, update.completion, self._open[update.thread]
         self.owed.update(update)
-        if errand.request is None:
+        if targeted.request is None:
             self._workload.update(update)
         if completion is None:
             return
-        errand.is_over = True
-        errand.has_succeeded = completion.outcome == "ok" or not completion.error  # A `cas` may fail.
-        if not errand.has_succeeded:
-            self.served_at.pop(errand.server, None)
+        targeted.is_over = True
+        targeted.has_succeeded = completion.outcome == "ok" or not completion.error  # A `cas` may fail.
+        if not targeted.has_succeeded:
+            self.served_at.pop(targeted.server, None)
             return
-        self.served_at[errand.server] = op.time
+        self.served_at[targeted.server] = op.time
         self._latencies[op.f].append(completion.time - op.time)
-        if errand.request is not None and op.key in self.owed.reads and not self.owed.is_read(op):
+        if targeted.request is not None and op.key in self.owed.reads and not self.owed.is_read(op):
             self._acknowledged = op.key
 
     def _plain_write(self) -> Request | None:
@@ -154,5 +154,5 @@ class ChurnRequests:
 
 
 def _whole_milliseconds(time: int) -> int:
-    """A timeout stands in histories and in kept tests."""
+    """Round up to whole milliseconds, because timeouts appear in histories and regression tests."""
     return time + -time % MILLISECOND

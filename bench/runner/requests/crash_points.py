@@ -1,4 +1,4 @@
-"""The requests of clients in an aimed run: few of them, bursts when they are wanted, and reads after each fault."""
+"""The client requests of a crash-point run: a slow pace, bursts on demand, and reads after each fault."""
 
 from collections.abc import Sequence
 from random import Random

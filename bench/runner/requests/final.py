@@ -11,11 +11,11 @@ from ...definition.generators import DONE, Context, Done, Generator, Request, St
 
 
 class FinalRequests:
-    """The workload's final `requests`. Then clients repeat each read that did not succeed.
+    """Sends the workload's final `requests`, and then retries each failed read.
 
-    A client's server may be gone for good, or the reads may have conflicted. So repeats come one at a time, and a
-    client that fails at a repeat gets no more. A request that names its client is not repeated, and none is repeated
-    later than `patience` nanoseconds after the first request.
+    A client's server may be permanently down, or the reads may have conflicted. Retries are therefore sent one at a
+    time, and a client whose retry fails gets no more. A request that names its client is not retried. Retries stop
+    `patience` nanoseconds after the first request.
     """
 
     def __init__(self, requests: Generator, is_read: Callable[[Invocation], bool], patience: int) -> None:
@@ -27,7 +27,7 @@ class FinalRequests:
         """The request that each busy thread was given."""
         self._unanswered: deque[Request] = deque()
         self._failed: set[int] = set()
-        """The threads with a repeat that did not succeed."""
+        """The threads whose retry failed."""
         self._is_repeating = False
 
     def next(self, context: Context) -> Step:

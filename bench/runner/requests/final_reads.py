@@ -21,7 +21,7 @@ class FinalReads:
 
     Retries come in rounds with growing pauses, because one shard may recover long after the others. A round sends each
     failed read once, one at a time in case they conflicted. A read moves from client to client, because a client's
-    server may be gone for good. If the run `has_failed` already, there is only one round.
+    server may be permanently down. If the run `has_failed` already, there is only one round.
     """
 
     def __init__(

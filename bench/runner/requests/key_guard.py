@@ -1,13 +1,13 @@
-"""Keeps the harm of a fault from being overwritten, until each server was read.
+"""Keeps writes from hiding a fault's damage until each server has been read.
 
-A replica that has applied a wrong entry holds a wrong value only until the next write of that key. While it catches
-up, it applies all writes that it has missed, and so it repairs itself before any client can ask. Therefore:
+A replica that applied an incorrect entry keeps that value only until the key's next write. While catching up, it
+applies all the writes that it missed, and so repairs itself before any client can notice. Therefore:
 
-    a fault begins    The key that was written last is *held*: the workload's requests go to other keys.
-    during it         Each other key is held after its first write.
-    it ends           Each written key is read at each server, and then set free.
+- When a fault starts, the last written key is *held*: the workload's requests go to other keys.
+- During the fault, each other key is held after its first write.
+- When it ends, each written key is read at each server, and then released.
 
-The first key is never held, so that the workload goes on at full pace.
+The first key is never held, so that the workload continues at full pace.
 """
 
 from collections import Counter
@@ -22,7 +22,7 @@ from ...definition.generators import Context, Generator, Request, Step, Update, 
 from .pending_reads import PendingReads
 
 DRAWS: Final = 50
-"""So many requests of the workload are passed over at most, in search of one for a free key."""
+"""The maximum number of workload requests to generate in search of one for a free key."""
 
 
 class KeyGuard:
@@ -49,7 +49,7 @@ class KeyGuard:
             self._held += self._written[-1:]
 
     def ended(self, number: int, now: int) -> None:
-        """A server that was stopped may also have lost older writes."""
+        """Schedule reads of the held keys. A stopped server may also have lost older writes, so read all keys there."""
         if unit := self._active.pop(number, None):
             self._owed.owe(self._owed.contacts, self._held, now)
             self._owed.owe(unit.nodes, self._written, now)
@@ -92,7 +92,7 @@ class KeyGuard:
         return [key for key in self._owed.written if key != self._spare]
 
     def _is_away(self, server: str) -> bool:
-        """Its read would wait for a timeout, and keep a client from its work."""
+        """Return whether a fault targets the server. A read there would block a client until its timeout."""
         return any(server in unit.chosen for unit in self._active.values())
 
     def _try_later(self, server: str, now: int) -> None:
@@ -120,7 +120,7 @@ class FreeKeys:
 
 
 class GuardReads:
-    """The reads that are due, without any pace, and otherwise the requests of a generator."""
+    """Sends the guard's due reads without pacing, and otherwise the requests of a generator."""
 
     def __init__(self, guard: KeyGuard, generator: Generator) -> None:
         self._guard, self._generator = guard, generator

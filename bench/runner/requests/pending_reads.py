@@ -27,8 +27,8 @@ class PendingReads:
         return [*self._owed_since.get(server, ())]
 
     def latest_owed_by(self, server: str, most: int) -> list[Value]:
-        owed = self._owed_since[server]
-        return sorted(owed, key=owed.__getitem__)[-most:]
+        pending = self._owed_since[server]
+        return sorted(pending, key=pending.__getitem__)[-most:]
 
     def is_owed(self, key: Value) -> bool:
         return any(key in keys for keys in self._owed_since.values())
@@ -57,13 +57,14 @@ class PendingReads:
             self._has_read(self.contacts[update.thread], op, completion.output, completion.time)
 
     def _has_read(self, server: str, read: Invocation, value: Value, now: int) -> None:
-        """A new value may be that of a write without an answer, and so be right. Then the others must have it too.
+        """Record a successful read. If its value is new, the other servers must be read again.
 
-        A value that comes back asks for no further read. Else two servers that differ would be read without end.
+        A new value may correctly come from a write with an unknown outcome, but then the others must have it too. A
+        value seen before triggers no reads, or two servers that differ would be read forever.
         """
-        owed = self._owed_since[server]
-        if read.key in owed and owed[read.key] <= read.time:
-            del owed[read.key]
+        pending = self._owed_since[server]
+        if read.key in pending and pending[read.key] <= read.time:
+            del pending[read.key]
         seen = self._seen.setdefault(read.key, [])
         if value not in seen:
             if seen:

@@ -11,9 +11,9 @@ from ...definition.workload import Calls, Workload
 
 
 def reads_of(workload: Workload, calls: Calls) -> tuple[Request, ...]:
-    """The reads that may be asked at any time: the workload's final ones, which cover all keys.
+    """Return the reads that are safe at any time: the workload's final reads, which cover all keys.
 
-    There are none without a model, because another checker may take each such read for the final one.
+    There are none without a model, because another checker may treat each such read as the final one.
     """
     if not isinstance(calls.final, tuple) or calls.settle or not any(map(model_in, workload.checkers)):
         return ()

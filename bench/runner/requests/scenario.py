@@ -1,13 +1,13 @@
 """The few operations with which clients test a scenario (controllers/scenario.py).
 
-Operations cost CPU time, and most random ones show nothing: a write replaces a lost value before anybody has read it,
-or nobody asks the old leader at the right time. So clients work in rounds:
+Operations cost CPU time, and most random ones show nothing: a write replaces a lost value before it is read, or no
+client contacts the old leader at the right time. Clients therefore work in *rounds*:
 
-    read x     The key was written before the last faults. Nobody overwrites it before this read has succeeded.
-    write x    The same client writes, since it has found a server that serves.
-    read x     Several other clients read at once. Some of these witnesses may still ask a server that was replaced.
+    read x     The key was written before the last faults. It is not overwritten until this read succeeds.
+    write x    The same client writes, because it has found a working server.
+    read x     Several other clients (*witnesses*) read at once. Some may still contact a deposed leader.
 
-A workload without reads and plain writes of single keys gives its own requests for the writes and the witnesses.
+If a workload has no single-key reads and plain writes, its own requests serve as the writes and witnesses.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,15 +30,15 @@ GROWTH: Final = 4
 
 
 def plain_writes(calls: Calls) -> tuple[Callable[[], Request], ...]:
-    """The workload's probes that write whatever a key has. A compare-and-set would mostly write nothing."""
+    """Return the workload's unconditional write probes. A compare-and-set would usually write nothing."""
     return tuple(probe for probe in calls.probes if probe().f in PLAIN_WRITES)
 
 
 class Rounds:
-    """A generator that works on one task at a time. Each new task ends the one before it.
+    """A generator that works on one task at a time. A new task replaces the previous one.
 
-    `reads` has a read for each key, and `writes` make plain writes. A request that has to succeed is tried again by
-    another client after `pace`, and then at least once in `slowest`. Times are nanoseconds.
+    `reads` has a read for each key, and `writes` are factories for plain writes. A request that must succeed is retried
+    by another client after `pace`, and then at growing intervals up to `slowest`. Times are in nanoseconds.
     """
 
     def __init__(
@@ -80,11 +80,11 @@ class Rounds:
         return self._task == "rest"
 
     def rest(self, now: int) -> None:
-        """Ask for nothing."""
+        """Send no requests."""
         self._begin("rest", now)
 
     def run_workload(self, now: int) -> None:
-        """Ask for the workload's own requests, at its pace."""
+        """Send the workload's own requests, at its pace."""
         self._begin("workload", now)
 
     def read_all(self, now: int) -> None:
@@ -97,12 +97,12 @@ class Rounds:
         self._witnesses = witnesses
 
     def write(self, now: int, *, writes: int = 1, witnesses: int = 0) -> None:
-        """Try so many writes once. A little later witnesses read the last one's key, whether it was answered or not."""
+        """Send writes without retries. Shortly afterward, witnesses read the last key, regardless of the outcome."""
         self._begin("write", now)
         self._writes_left, self._witnesses = writes, witnesses
 
     def flood(self, now: int) -> None:
-        """Ask for one write in each `pace`."""
+        """Send one write every `pace` nanoseconds."""
         self._begin("flood", now)
 
     def next(self, context: Context) -> Step:

@@ -1,4 +1,4 @@
-"""Ends the requests of a run that has only stalls, once no further stall can come."""
+"""Ends the requests of a run whose only faults are thread suspensions, once no more can occur."""
 
 from splitbrain.nemesis.injection.thread_suspender import ThreadSuspender
 from splitbrain.nemesis.search_tuning import AFTER_LAST_STALL, WITHOUT_POINTS
