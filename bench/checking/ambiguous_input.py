@@ -50,7 +50,7 @@ class ReadingGrade(Struct, frozen=True):
 
 
 class _GradedReading(Struct, frozen=True):
-    """One reading. Its `questions` are those that its `options` leave open; `grade` is empty if no model fits it."""
+    """One reading, with the `questions` that its `options` leave open. `grade` is empty if no model fits it."""
 
     options: Options
     questions: Sequence[Ambiguity]

@@ -23,7 +23,7 @@ RUNS: Final = 65
 HURRY: Final = 0.8
 """After this share of the time, the search only removes faults that are not needed."""
 SEEDS_OF_NODES, SEEDS_OF_SERVICES = 16, 2
-"""The most other seeds for a proposal. The events of a service take ten times as long as those of nodes."""
+"""The maximum number of extra seeds per candidate. A service's events take ten times as long as a node's."""
 
 
 @dataclass(frozen=True)
