@@ -1,4 +1,4 @@
-"""A cluster that already runs, as the runner drives it (bench/runtimes/actions.py)."""
+"""Performs the runner's actions (bench/runtimes/actions.py) on a cluster that is already running."""
 
 import secrets
 import threading
@@ -57,10 +57,11 @@ from .undo_log import UndoableCommand, UndoLog
 PATIENCE: Final = 30.0
 """Seconds that the cluster has to create or compare the run's data."""
 RECONNECT: Final = 2 * SECOND
-"""During a fault, half of the clients connect anew this often. New connections find a new primary, and the old ones
-show what the former primary still answers."""
+"""During a fault, half of the clients reconnect at this interval, to find a new primary. The other half keep their
+connections, to show which requests the old primary still serves.
+"""
 LOCATE: Final = 1.0
-"""Seconds between two searches for a container that is silent. It may have been started again with another address."""
+"""Seconds between address lookups while a container is silent. It may have restarted with a different address."""
 UNRESTORED: Final = "a fault is still active in the cluster: run `splitbrain clean`"
 
 
@@ -223,9 +224,9 @@ class RunningWorld(BaseRuntime[CommandInjector]):
 
     def _warnings(self) -> tuple[str, ...]:
         injected = {effect.family for effect in self._injector.effects.values()}
-        left = " or ".join(family for family in self._families if family not in injected)
-        short = left and self._ended > self._test.time - SECOND
-        unreached = (f"the run was too short to inject {left}: increase --time",) if short else ()
+        missing_families = " or ".join(family for family in self._families if family not in injected)
+        was_too_short = missing_families and self._ended > self._test.time - SECOND
+        unreached = (f"the run was too short to inject {missing_families}: increase --time",) if was_too_short else ()
         return (*self._injector.notes, *self._injector.restarts, *unreached, *self._notes, *self._recorder.warnings)
 
     def findings(self) -> tuple[Finding, ...]:
@@ -238,14 +239,14 @@ class RunningWorld(BaseRuntime[CommandInjector]):
             return ()
         try:
             sentence = self._client.differences([replace(site, timeout=PATIENCE) for site in self._sites])
-        except Exception as error:  # the history is complete, and must still be judged
+        except Exception as error:  # The history is complete, and must still be checked.
             self._uncompared = "unknown", f"the servers' data could not be compared: {reason_of(error)}"
             return ()
         found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
         return (found,) if sentence else ()
 
     def _look_around(self) -> None:
-        """Ask all servers and proxies, and say what the run will touch. Nothing is changed yet."""
+        """Query all servers and proxies, and announce what the run will affect. This changes nothing in the cluster."""
         cluster = self._locator.located()
         self._survey = survey(cluster, self._client, self._prefix, [*missing_programs(cluster, self._test)])
         if "kill" in self._families and not self._test.disposable:
@@ -350,8 +351,8 @@ class RunningWorld(BaseRuntime[CommandInjector]):
         texts = {"command": self._injector.output}
         if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.gone:
             since = time.time() - self.now / SECOND
-            asked = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
-            results = {node: future.result() for node, future in asked.items()}
+            futures = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
+            results = {node: future.result() for node, future in futures.items()}
             texts |= {node: result.output for node, result in results.items() if not result.problems}
             self._notes += [f"logs are missing: {each.problems[0]}" for each in results.values() if each.problems][:1]
         for name, text in texts.items():

@@ -21,7 +21,7 @@ MOST_OUTPUT: Final = 16 << 20
 
 
 class Result(msgspec.Struct, frozen=True):
-    """The result of commands: a sentence for each problem, and their output. A restore finds `differences`."""
+    """The error messages and output of commands. `differences` is set only by a restore."""
 
     problems: tuple[str, ...] = ()
     output: str = ""

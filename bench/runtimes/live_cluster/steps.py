@@ -52,7 +52,7 @@ def log_step(cluster: RunningCluster, node: str, since: float) -> UndoableComman
 
 
 def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
-    """A sentence for each program that the test's commands need, and that is not there."""
+    """Yield an error message for each missing program that the test's commands need."""
     families = [family for family in families_of(test, cluster) if not is_built_in(family, cluster)]
     verbs = [verb for family in families for verb in (VERBS[family], UNDO[VERBS[family]])]
     commands = [(cluster.commands[verb], cluster.directory) for verb in verbs]

@@ -30,9 +30,9 @@ TARGETING: Final = (
 
 
 class UndoableCommand(msgspec.Struct, frozen=True, kw_only=True):
-    """A command that begins a fault at `node`, with its undo. Passwords in both are masked.
+    """A command that begins a fault at `node`, and its undo command. Passwords in both are masked.
 
-    If it `silences` the node, the fault is over only when the node answers again.
+    If it `silences` the node, the fault is over only when the node responds again.
     """
 
     name: str
@@ -92,7 +92,7 @@ class UndoLog:
 
     @contextmanager
     def lock_of_commands(self) -> Iterator[IO[str]]:
-        """A file that each command which begins a fault keeps open. Until all have closed it, `commands` is held."""
+        """Yield a shared lock file for a fault command to keep open. `commands` is held until all are closed."""
         with (self.directory / "commands.lock").open("a") as file:
             fcntl.flock(file, fcntl.LOCK_SH)
             yield file
@@ -143,7 +143,7 @@ class UndoLog:
 
 
 def abandoned() -> list[UndoLog]:
-    """The records of runs whose bench has ended."""
+    """Return the undo logs of runs whose main process has exited."""
     ledgers = (UndoLog(path.parent.name) for path in sorted(_root().glob("runs/*/run.json")))
     return [ledger for ledger in ledgers if not ledger.is_held("bench")]
 
@@ -153,7 +153,7 @@ def _root() -> Path:
 
 
 def _write(path: Path, value: object) -> None:
-    """Replace the file in one step, so that it also survives a power failure."""
+    """Replace the file atomically, and sync it so that it survives a power failure."""
     unfinished = path.with_suffix(".part")
     with unfinished.open("wb") as file:
         file.write(msgspec.json.encode(value))

@@ -1,1 +1,1 @@
-"""The local world: servers as processes of this machine, real time, messages over TCP."""
+"""The real-time runtime for Python nodes: each server is a process, and messages travel over TCP."""

@@ -11,11 +11,14 @@ from .node import Links
 
 
 class Boot(msgspec.Struct, frozen=True, kw_only=True, tag=True):
-    """What a server must know: whose node it is, and what it is like.
+    """The first frame that a server process receives: which node to run, and how.
 
-    `address` is that of its network, `epoch` how often it was started before, `parent` the process that started it,
-    `died` the family of faults that killed it last, which its disk has yet to suffer. Who knows `secret` belongs to the
-    run (framing.py).
+    Attributes:
+        parent: The pid of the process that started it.
+        address: The IP address to listen on.
+        epoch: The number of earlier starts.
+        died: The fault family that last killed it. The new process applies that fault's effect to the disk.
+        secret: Authenticates the connections between the run's nodes (framing.py).
     """
 
     parent: int

@@ -1,4 +1,4 @@
-"""A client of the local world, which is a node in the bench's own process."""
+"""A client of the local runtime: a node that runs in Splitbrain's own process."""
 
 from splitbrain.histories.event import Invocation
 
@@ -7,7 +7,7 @@ from .node import LocalNode
 
 
 class Client:
-    """A client node. The world sets `local` and `port` when it starts."""
+    """A client node. The runtime sets `local` and `port` at startup."""
 
     up = True
 
@@ -19,7 +19,7 @@ class Client:
 
     @property
     def open(self) -> int | None:
-        """The operation that it works on."""
+        """The number of its pending operation, if any."""
         return self.local.host.open
 
     def invoke(self, op: Invocation) -> None:
@@ -29,5 +29,5 @@ class Client:
         self.local.restart_empty()
 
     def tell(self, command: ToNode) -> None:
-        """Carry out at once a command that would be sent to a server."""
+        """Apply a command directly. A server would receive it as a frame."""
         carry_out(command, self.local)

@@ -1,4 +1,4 @@
-"""Commands the nodes of the local world, and receives their events on the event loop."""
+"""Sends commands to the nodes of the local runtime, and handles their events on the event loop."""
 
 import asyncio
 import time
@@ -28,10 +28,10 @@ from .server import EndedError, Server
 
 
 class Coordinator(Supervisor[Server]):
-    """A supervisor that talks to its servers, and so is the levers `Time` and `Clocks` too. The world sets `injector`.
+    """A supervisor that also implements the `Time` and `Clocks` primitives. The runtime sets `injector`.
 
-    While a fault is aimed and begun all servers stand still, wherever they are. One that came to a moment for which a
-    trigger waits stands still as well, until that was dealt with.
+    All servers are frozen while the injector chooses a fault's targets and starts it. A server that reaches a watched
+    trigger event also stays frozen until the event has been handled.
     """
 
     injector: FaultInjector
@@ -61,7 +61,7 @@ class Coordinator(Supervisor[Server]):
         self._memory = memory
         self._still = False
         self._overheard: list[tuple[Server, Port | Reached | Became]] = []
-        """Frames that servers sent before they stood still. They are handled when the servers go on."""
+        """Frames that servers sent before they froze. They are handled after the thaw."""
         self.answerers: dict[int, str] = {}
         """The server whose message completed each operation, by its number."""
         self.roles: list[tuple[int, str, str]] = []
@@ -83,7 +83,7 @@ class Coordinator(Supervisor[Server]):
 
     @contextmanager
     def standstill(self) -> Iterator[None]:
-        """Have all servers stand still that are up and not paused, and say what they know."""
+        """Freeze all running, unpaused servers for the duration of the block, and fetch their state."""
         if self._still:
             yield
             return
@@ -105,27 +105,27 @@ class Coordinator(Supervisor[Server]):
                     server.tell(Thaw())
 
     def take_counts(self) -> None:
-        """Count what faults did at clients, and between the nodes."""
+        """Add the counts of the network and the clients to the faults' effects."""
         self._count(self._network.take_counts())
         for client in self._clients.values():
             self._count(client.local.take_counts())
 
     def refresh_watch(self) -> None:
-        """Tell every node for which moments triggers wait, if that has changed."""
-        watched = tuple(dict.fromkeys(_watched(one, self.injector.effects) for one in self.injector.armed))
-        wanted = tuple(one for one in watched if one is not None)
-        if wanted != self._watched:
-            self._watched = wanted
+        """Send every node the trigger events to watch for, if they have changed."""
+        candidates = tuple(dict.fromkeys(_watched(one, self.injector.effects) for one in self.injector.armed))
+        active = tuple(one for one in candidates if one is not None)
+        if active != self._watched:
+            self._watched = active
             for node in self.nodes.values():
                 if node.up:
-                    node.tell(Watch(wanted))
+                    node.tell(Watch(active))
 
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds."""
         self._loop.call_later(delay / SECOND, self.guarded, function, *arguments)
 
     def guarded(self, function: Callable[..., None], *arguments: object) -> None:
-        """Call a function from the loop: whatever it raises ends the run, and what it reports is taken up."""
+        """Run a loop callback. A ContractError ends the run, and new reports wake the runtime."""
         try:
             function(*arguments)
             self.refresh_watch()
@@ -135,7 +135,7 @@ class Coordinator(Supervisor[Server]):
             self.wake()
 
     def wake(self) -> None:
-        """Have whoever runs the loop look at what there is."""
+        """Stop the event loop, so that the runtime can handle reports and errors."""
         if not self.closed:
             self._loop.stop()
 
@@ -144,10 +144,10 @@ class Coordinator(Supervisor[Server]):
         self.error = self.error or error
         self.wake()
 
-    # Levers
+    # Fault primitives
 
     def start(self, name: str) -> None:
-        """Start a server's process. It is up when it has come so far that it is told where the others are."""
+        """Start a server's process. It counts as up once it has sent its port and been sent its peers' addresses."""
         server = self.seen[name]
         if server.lost:
             return
@@ -157,7 +157,7 @@ class Coordinator(Supervisor[Server]):
             self._loop.add_reader(server.channel.fileno(), self.guarded, self._listen, server)
 
     def kill(self, name: str, family: Family) -> None:
-        """Kill a server's process. The next one does to the disk what the family says."""
+        """Kill a server's process. Its successor applies the fault family's effect to the disk."""
         if self.seen[name].running:
             self._loop.remove_reader(self.seen[name].channel.fileno())
         super().kill(name, family)
@@ -191,7 +191,7 @@ class Coordinator(Supervisor[Server]):
             self.wake()
 
     def moment_at(self, name: str, moment: TriggerEvent, type_: str) -> None:
-        """A client came to a moment that a trigger waits for."""
+        """Handle a watched trigger event at a client."""
         self.injector.fire(moment, type_, self.nodes[name])
         self.refresh_watch()
         if self._reports:
@@ -206,8 +206,11 @@ class Coordinator(Supervisor[Server]):
 
     @contextmanager
     def _unless_lost(self, server: Server) -> Iterator[None]:
-        """A server whose machine is lost is down for good, and one that has ended by itself is started again after a
-        while if a fault excuses that. Before the run has begun both are errors."""
+        """Handle the loss of a server's host, or an unexpected exit, inside the block.
+
+        A server on a lost host stays down. An exit that a fault explains is reported, and the injector handles the
+        restart. Other exits are errors, as are both cases before the run has begun.
+        """
         try:
             yield
         except LostError as error:
@@ -224,8 +227,8 @@ class Coordinator(Supervisor[Server]):
             self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin, log=error.log))
             self.wake()
 
-    def _take_in(self, server: Server, said: Port | Reached | Became | State) -> None:
-        match said:
+    def _take_in(self, server: Server, frame: Port | Reached | Became | State) -> None:
+        match frame:
             case Port(port):
                 self._introduce(server, port)
             case Reached(moment, event, role):
@@ -239,7 +242,7 @@ class Coordinator(Supervisor[Server]):
                 raise ContractError(f"{server.name} sent its state without a request")
 
     def _introduce(self, server: Server, port: int) -> None:
-        """A process is ready. At first all wait for each other; time begins when all are there."""
+        """Start a server that has sent its port. At startup, wait for all servers, and then start the run's clock."""
         server.port = port
         self._ready.append(server)
         if not self._begun and len(self._ready) < len(self.seen):
@@ -254,7 +257,7 @@ class Coordinator(Supervisor[Server]):
             self.wake()
 
     def _begin(self, server: Server) -> None:
-        """Tell a server of the others and of the faults in force, tell them of it, and start its node."""
+        """Exchange addresses between a server and its peers, send it the active link faults, and start its node."""
         server.tell(Meet({name: self._route(server, other) for name, other in self.nodes.items()}))
         self.links.remind(server)
         for other in self.nodes.values():
@@ -269,27 +272,27 @@ class Coordinator(Supervisor[Server]):
         return self._network.route(src.name, dst.name, (dst.address, dst.port))
 
     def _ask(self, server: Server) -> None:
-        """Take in a server's state. What it says before that is dealt with later."""
-        while not isinstance(said := server.hear(), State):
-            self._overheard.append((server, said))
+        """Receive a server's `State`. Earlier frames are queued, and handled later."""
+        while not isinstance(frame := server.hear(), State):
+            self._overheard.append((server, frame))
             self._loop.call_soon(self.guarded, self._take_overheard)
-        server.remember(said)
-        self._count(said.counts)
+        server.remember(frame)
+        self._count(frame.counts)
 
     def _take_overheard(self) -> None:
         if self._overheard:
-            server, said = self._overheard.pop(0)
+            server, frame = self._overheard.pop(0)
             if server.up:
-                self._take_in(server, said)
+                self._take_in(server, frame)
 
     def _count(self, counts: Mapping[int, int]) -> None:
         for unit, count in counts.items():
             self.injector.effects[unit].count += count
 
 
-def _watched(one: ArmedFault, effects: Mapping[int, Effect]) -> Watched | None:
-    """What nodes must tell of for this trigger; None if that is nothing, now."""
-    trigger = one.trigger
+def _watched(armed: ArmedFault, effects: Mapping[int, Effect]) -> Watched | None:
+    """Return the event that nodes must report for an armed fault, or None if there is currently none."""
+    trigger = armed.trigger
     if trigger.moment in ("start", "stop") or (trigger.follows is not None and trigger.follows not in effects):
         return None
     injector_selects = ":" in trigger.node or trigger.node == "followers"

@@ -19,9 +19,9 @@ _SYNC_BEGINS: Final = None
 
 
 class FileDisk(Disk):
-    """A disk that is written to a file, whose directory exists, as it was left there.
+    """A disk that is backed by a log file, and starts with that file's contents. The directory must exist.
 
-    Raises WorldError where the file cannot be written: the node is not at fault.
+    Raises WorldError if the file cannot be written, because that is not the node's fault.
     """
 
     def __init__(self, path: Path) -> None:
@@ -54,7 +54,7 @@ class FileDisk(Disk):
             self.write()
 
     def write(self) -> None:
-        """Write to the file what was put and deleted. A process that is killed before has not got so far."""
+        """Flush the buffered records to the file. If the process is killed first, those writes never happened."""
         try:
             while self._pending:
                 del self._pending[: os.write(self.file, self._pending)]
@@ -62,7 +62,6 @@ class FileDisk(Disk):
             raise self._unwritable(error) from None
 
     def close(self) -> None:
-        """Close the file."""
         os.close(self.file)
 
     def _unwritable(self, error: OSError) -> WorldError:
@@ -74,14 +73,14 @@ class FileDisk(Disk):
 
 
 def read(path: Path) -> Disk:
-    """The disk in a file, with what is not synced there; an empty one if there is no file."""
+    """Load a disk from its file, including unsynced writes. A missing file gives an empty disk."""
     disk = Disk()
     _replay(path, disk)
     return disk
 
 
 def save(path: Path, disk: Disk) -> None:
-    """Make the file hold what the disk shows, all of it durable."""
+    """Rewrite the file with the disk's visible contents, all marked as durable."""
     path.unlink(missing_ok=True)
     fresh = FileDisk(path)
     for key, value in disk.visible.items():
@@ -92,12 +91,12 @@ def save(path: Path, disk: Disk) -> None:
 
 def _replay(path: Path, disk: Disk) -> None:
     data = path.read_bytes() if path.exists() else b""
-    at = 0
-    while len(data) - at >= _LENGTH.size:
-        end = at + _LENGTH.size + _LENGTH.unpack_from(data, at)[0]
+    offset = 0
+    while len(data) - offset >= _LENGTH.size:
+        end = offset + _LENGTH.size + _LENGTH.unpack_from(data, offset)[0]
         if end > len(data):
             break  # the process was killed in the middle of it
-        record = pickle.loads(data[at + _LENGTH.size : end])
+        record = pickle.loads(data[offset + _LENGTH.size : end])
         if record is _SYNC_BEGINS:
             Disk.mark(disk)
         elif isinstance(record, int):
@@ -106,4 +105,4 @@ def _replay(path: Path, disk: Disk) -> None:
             Disk.put(disk, *record)
         else:
             Disk.delete(disk, *record)
-        at = end
+        offset = end

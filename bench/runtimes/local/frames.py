@@ -17,17 +17,17 @@ class Frame(msgspec.Struct, frozen=True, tag=True):
     """Base of all frames."""
 
 
-# What a node is told
+# Commands for any node
 
 
 class Meet(Frame, frozen=True):
-    """Where these nodes can be reached from now on."""
+    """The new addresses of these nodes."""
 
     places: dict[str, SocketAddress]
 
 
 class Cut(Frame, frozen=True):
-    """Drop what goes from one node to the other, one of them this one."""
+    """Drop the messages from `src` to `dst`. The receiving node is one of the two."""
 
     src: str
     dst: str
@@ -35,7 +35,7 @@ class Cut(Frame, frozen=True):
 
 
 class Disturb(Frame, frozen=True):
-    """Do to messages from one node to the other what the fault says."""
+    """Apply the fault to the messages from `src` to `dst`."""
 
     src: str
     dst: str
@@ -43,7 +43,7 @@ class Disturb(Frame, frozen=True):
 
 
 class Mend(Frame, frozen=True):
-    """End what a unit does to messages from one node to the other."""
+    """End the fault with the id `unit` on the link from `src` to `dst`."""
 
     src: str
     dst: str
@@ -51,7 +51,7 @@ class Mend(Frame, frozen=True):
 
 
 class Watch(Frame, frozen=True):
-    """Tell of these moments from now on, and of no others."""
+    """Replace the set of trigger events to report."""
 
     watched: tuple[Watched, ...]
 
@@ -63,12 +63,12 @@ class Drift(Frame, frozen=True):
 
 
 class Jump(Frame, frozen=True):
-    """Have the clock step (nanoseconds)."""
+    """Step the clock by this many nanoseconds."""
 
     step: int
 
 
-# What a server's process is told
+# Commands for a server process
 
 
 class Start(Frame, frozen=True):
@@ -78,16 +78,16 @@ class Start(Frame, frozen=True):
 
 
 class Freeze(Frame, frozen=True):
-    """Stand still, and say what faults must know: of the node's memory too, if `memory`."""
+    """Suspend the node and reply with its `State`, including its memory if `memory` is true."""
 
     memory: bool
 
 
 class Thaw(Frame, frozen=True):
-    """Go on."""
+    """Resume after a `Freeze` or a `Reached`."""
 
 
-# What a server's process says
+# Frames from a server process
 
 
 class Port(Frame, frozen=True):
@@ -97,7 +97,7 @@ class Port(Frame, frozen=True):
 
 
 class Reached(Frame, frozen=True):
-    """The node came to a moment that a trigger waits for, and stands still until it is told to go on."""
+    """The node has reached a watched trigger event, and is suspended until a `Thaw`."""
 
     moment: TriggerEvent
     event: str
@@ -105,13 +105,13 @@ class Reached(Frame, frozen=True):
 
 
 class Became(Frame, frozen=True):
-    """The node has a new role. It does not wait for an answer."""
+    """The node has a new role. It does not wait for a reply."""
 
     role: str
 
 
 class State(Frame, frozen=True):
-    """The node's role, how often each unit had an effect there, and of its memory what was asked for (memory.py)."""
+    """The node's role, the effect count of each fault, and its encoded memory if requested (memory.py)."""
 
     role: str
     counts: dict[int, int]
@@ -132,7 +132,7 @@ Said = Port | Reached | Became | State | Failed
 
 
 def carry_out(command: ToNode, node: LocalNode) -> None:
-    """Have a node do what it is told."""
+    """Apply a command to a node."""
     match command:
         case Meet(places):
             node.meet(places)

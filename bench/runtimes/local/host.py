@@ -1,9 +1,9 @@
-"""A server as a process: one node, which the bench that started it commands over a channel.
+"""The server process: runs one node, which Splitbrain controls over a channel.
 
     python -m splitbrain.bench.runtimes.local.host FILE_DESCRIPTOR
 
-The first frame is a `Boot`; the process answers with its port, and starts the node when it is told where the others
-are. It stands still between `freeze` and `thaw`, and while the bench deals with a moment. It dies with the bench.
+The first frame is a `Boot`. The process replies with its port, receives its peers' addresses, and starts the node on
+`Start`. It is suspended from a `Freeze` or a watched trigger event until a `Thaw`. It dies with its parent.
 """
 
 import asyncio
@@ -79,14 +79,14 @@ class NodeProcess:
         channel.send(Port(loop.run_until_complete(listening)))
 
     def commands(self) -> None:
-        """Carry out what the bench has sent."""
+        """Execute the pending commands. Exit if the channel is closed."""
         try:
             self._obey()
         except ClosedError:
             os._exit(0)
 
     def _obey(self) -> None:
-        """Carry out what has arrived, all of it, since the loop does not see what the channel has read already."""
+        """Execute commands, blocking while frozen. Drain the channel, because the loop cannot see its buffer."""
         while self._frozen > 0 or self._channel.waits():
             self._carry_out(self._channel.receive())
 
@@ -105,11 +105,11 @@ class NodeProcess:
             case _:
                 carry_out(command, self._node)
 
-    def _tell_state(self, asked: bool) -> None:
-        """Say what faults must know: the role, the counts and, if it is asked for, what they ask of the memory."""
+    def _tell_state(self, with_memory: bool) -> None:
+        """Send the role, the fault counts and, if requested, the memory that the fault model reads."""
         host = self._node.host
         try:
-            role, memory = self._role(), memory_excerpt(host.node, self._model) if asked and host.up else None
+            role, memory = self._role(), memory_excerpt(host.node, self._model) if with_memory and host.up else None
         except ContractError as error:
             self._failed(error)
         except Exception as error:

@@ -1,4 +1,4 @@
-"""The kind of the local world: nodes as processes, on this machine or on remote hosts."""
+"""The `RuntimeKind` for Python nodes that run as processes, on this machine or on remote hosts."""
 
 from contextlib import AbstractContextManager
 from typing import Final

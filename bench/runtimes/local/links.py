@@ -1,4 +1,4 @@
-"""Faults between the nodes of the local world: on packets if the network can do that, else on messages in the nodes."""
+"""Link faults in the local runtime. They act on packets if the network supports that, and otherwise on messages."""
 
 from collections.abc import Mapping
 
@@ -11,7 +11,7 @@ from .server import Server
 
 
 class LocalLinks:
-    """The lever `Links`. A fault of messages is a command to both ends of the link."""
+    """The `Links` fault primitive. A message fault is sent as a command to both ends of the link."""
 
     def __init__(self, nodes: Mapping[str, Server | Client], network: Network) -> None:
         self._nodes = nodes
@@ -42,7 +42,7 @@ class LocalLinks:
             self._tell(src, dst, Mend(src, dst, unit))
 
     def remind(self, server: Server) -> None:
-        """Tell a server that has started again of the faults on its links."""
+        """Send a restarted server the active faults on its links."""
         for (src, dst, _), command in self._rules.items():
             if server.name in (src, dst):
                 server.tell(command)

@@ -1,4 +1,4 @@
-"""Starts the processes of servers on this machine. bench/runtimes/remote does the same on other machines."""
+"""Starts server processes on this machine. remote_machines.py does the same on remote hosts."""
 
 import os
 import signal
@@ -21,7 +21,7 @@ PROGRAM: Final = f"{__package__}.host"
 
 
 class Process(Protocol):
-    """A server's process, and the end of the line to it. `lost` says why nothing is known of it; "" mostly."""
+    """A server's process, and the connection to it (`line`). `lost` is why its host is unreachable, or ""."""
 
     pid: int | None
     line: End
@@ -30,11 +30,11 @@ class Process(Protocol):
     def lost(self) -> str: ...
 
     def wait(self) -> int | None:
-        """Wait until it has ended; returns its code, None if that is not known."""
+        """Wait for the process to exit. Return its exit code, or None if that is unknown."""
         ...
 
     def kill(self) -> None:
-        """End it at once, whatever it does (SIGKILL), and wait until it is gone. No error if it has ended."""
+        """Send SIGKILL, and wait for the exit. Does nothing if the process has already exited."""
         ...
 
     def pause(self) -> None:
@@ -42,20 +42,22 @@ class Process(Protocol):
         ...
 
     def resume(self) -> None:
-        """Let it go on (SIGCONT)."""
+        """Resume it (SIGCONT)."""
         ...
 
 
 class Machines(Protocol):
-    """Where the servers of a world are. The methods take a server's name; `spawn` and what it gives may raise
-    LostError if the server's machine cannot be reached any more."""
+    """The machines on which the servers run. Methods take a server's name.
+
+    `spawn`, and the process that it returns, may raise LostError if the machine is no longer reachable.
+    """
 
     @property
     def network(self) -> Network: ...
 
     @property
     def elsewhere(self) -> bool:
-        """Whether they are others' machines, so that what comes from there is data and no more."""
+        """Whether the machines are remote. If so, their data is untrusted, and must not be unpickled."""
         ...
 
     def spawn(self, server: str) -> Process:
@@ -63,7 +65,7 @@ class Machines(Protocol):
         ...
 
     def parent(self, server: str) -> int:
-        """The number of the process that starts the server's: a server dies with it."""
+        """Return the pid of the server's parent process. The server dies with it."""
         ...
 
     def listens(self, server: str) -> str:
@@ -71,27 +73,26 @@ class Machines(Protocol):
         ...
 
     def disk(self, server: str) -> str:
-        """The file that is its disk."""
+        """Return the path of the server's disk file."""
         ...
 
     def log(self, server: str) -> Path:
-        """The file of this machine in which its log is, in the end."""
+        """Return the local path that holds the server's log by the end of the run."""
         ...
 
     def origin(self, server: str, origin: int) -> int:
-        """What a moment of this machine's monotonic clock is on the server's (nanoseconds)."""
+        """Convert a time from this machine's monotonic clock to the server's (nanoseconds)."""
         ...
 
     def close(self) -> None:
-        """Remove all that was needed for it. The processes have ended."""
+        """Release all resources. The processes must have exited."""
         ...
 
 
 class ThisMachine:
-    """Servers on this machine, in the network of a test, whose packets are written to `capture`.
+    """Runs servers on this machine, in the test's network. Packets are written to `capture`.
 
-    Without `logs`, log files are deleted with the workspace. What benches that were killed have left behind is removed
-    first.
+    Without `logs`, log files are deleted with the workspace. Leftovers of killed runs are removed first.
     """
 
     elsewhere = False
@@ -108,19 +109,19 @@ class ThisMachine:
             raise
 
     def spawn(self, server: str) -> "Child":
-        mine, its = socket.socketpair()
-        with its, self.log(server).open("ab") as log:
+        parent_end, child_end = socket.socketpair()
+        with child_end, self.log(server).open("ab") as log:
             process = subprocess.Popen(
-                [*self.network.prefix(server), sys.executable, "-m", PROGRAM, str(its.fileno())],
+                [*self.network.prefix(server), sys.executable, "-m", PROGRAM, str(child_end.fileno())],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                pass_fds=[its.fileno()],
+                pass_fds=[child_end.fileno()],
                 process_group=0,
                 env={**os.environ, "PYTHONPATH": search_path()},
             )
         self._workspace.own(process.pid)
-        return Child(process, mine)
+        return Child(process, parent_end)
 
     def parent(self, server: str) -> int:
         return os.getpid()
@@ -168,5 +169,5 @@ class Child:
 
 
 def log_name(server: str) -> str:
-    """The name of a server's log; a node may be called dc1/s1."""
+    """Return the file name of a server's log. It is quoted, because a node may be called dc1/s1."""
     return f"{quote(server, safe='')}.log"

@@ -15,7 +15,7 @@ from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel
 
 Reader: TypeAlias = Callable[[bytes], Any]
-"""Makes of what a server's process has said about its node what the questions are asked about."""
+"""Decodes a server's memory into the node or excerpt that the fault model's callbacks receive."""
 
 WARNING: Final = (
     "the fault model reads the memory of servers, which remote hosts do not send, so pauses replace kills; define "
@@ -32,10 +32,10 @@ def memory_excerpt(node: Node, model: FaultModel) -> bytes:
 
 
 def reader_of(model: FaultModel, *, elsewhere: bool) -> Reader | None:
-    """The function that decodes what `told` has encoded; None if the fault model has no questions.
+    """Return the decoder for the output of `memory_excerpt`, or None if the memory is not needed or unsafe to read.
 
-    Excerpts are data of the type that the model's function says it returns. A whole node is a pickle, by which whoever
-    has made it can run code: it is read from processes of this machine, not from servers that are `elsewhere`.
+    An excerpt is decoded as the return type of `model.excerpt`. A whole node is a pickle, which can execute code, so it
+    is accepted only from local processes, and not if the servers are `elsewhere`.
     """
     if not asks(model):
         return None
@@ -49,12 +49,12 @@ def reader_of(model: FaultModel, *, elsewhere: bool) -> Reader | None:
 
 
 def without(model: FaultModel) -> FaultModel:
-    """The fault model where nobody can answer its questions: no memory can be spared, and no operation is offered."""
+    """Return the model for servers whose memory cannot be read: its `spare` callbacks refuse, and it has no `admin`."""
     return replace(model, admin={}, spare=model.spare and _never, spare_disk=model.spare_disk and _never)
 
 
 def asks(model: FaultModel) -> bool:
-    """Whether the fault model has questions about nodes."""
+    """Return whether the fault model has callbacks that read the nodes' memory."""
     return bool(model.spare or model.spare_disk or model.admin)
 
 

@@ -1,7 +1,7 @@
-"""A node on an event loop: the handlers, timers, storage and links of the node contract in real time.
+"""Runs a node on an event loop: implements its handlers, timers, storage and links in real time.
 
-Servers run in processes of their own (host.py), and clients in the bench's process. When a node reaches the moment that
-a trigger waits for, it calls `moment`, which returns when the node may go on.
+Servers run in separate processes (host.py), and clients in Splitbrain's process. When a node reaches a watched trigger
+event, it calls `moment`, which blocks until the node may continue.
 """
 
 import asyncio
@@ -43,10 +43,10 @@ class Watched(NamedTuple):
 
 @dataclass(slots=True)
 class Held:
-    """Outputs that wait for those before them and, if `mark` is not None, for the sync up to it.
+    """Outputs that wait for all earlier outputs and, unless `mark` is None, for a sync up to that mark.
 
-    They leave in the order of the handlers: a later one may answer what an earlier one wrote, which no other node may
-    know before it is on disk.
+    They are released in handler order, because a later handler's response may reveal an earlier handler's write before
+    it is durable.
     """
 
     mark: int | None
@@ -55,7 +55,7 @@ class Held:
 
 
 class Way(Protocol):
-    """The way from one node to another, over which bytes go."""
+    """A one-way transport to another node."""
 
     def goes_to(self, place: SocketAddress) -> None: ...
     def send(self, data: bytes) -> None: ...
@@ -64,7 +64,7 @@ class Way(Protocol):
 
 @dataclass(frozen=True)
 class Links:
-    """Of which kind the links of a deployment are (systems/system.py: FaultModel), and the root of their draws."""
+    """The link guarantees of a deployment (systems/system.py: FaultModel). `root` seeds the random link faults."""
 
     root: int
     fifo: bool
@@ -72,9 +72,10 @@ class Links:
 
 
 class LocalNode:
-    """One node. `failed` gets the error that ended a handler, and `handled` is called after each handler.
+    """One node. `failed` receives a handler's error, and `handled` is called after each handler.
 
-    `answered` gets the result of a client's operation, with the sender of the message that completed it, if any.
+    `answered` receives the result of a client's operation, and the sender of the message that completed
+    it, if any.
     """
 
     def __init__(
@@ -114,10 +115,7 @@ class LocalNode:
         self._effects: dict[int, Effect] = {}
 
     async def listen(self, address: str, new_socket: Callable[[], socket.socket], secret: bytes) -> int:
-        """Accept connections on a free port of that address, from who knows the secret; returns the port.
-
-        `new_socket` makes TCP sockets.
-        """
+        """Listen on a free port for peers that know the secret, and return the port. `new_socket` creates sockets."""
         name, connections = self.host.name, self._connections
         self._new_socket, self._secret = new_socket, secret
         listening = new_socket()
@@ -130,20 +128,20 @@ class LocalNode:
 
     def meet(self, places: Mapping[str, SocketAddress]) -> None:
         """Learn where these nodes can be reached from now on."""
-        for name, place in places.items():
+        for name, endpoint in places.items():
             if name not in self._outgoing:
                 self.join(name, Outgoing(self._loop, self.host.name, name, self._new_socket, self._secret))
-            self._outgoing[name].goes_to(place)
+            self._outgoing[name].goes_to(endpoint)
 
     def join(self, name: str, way: Way) -> None:
-        """Reach another node in the given way."""
+        """Register the transport to another node, and create the links in both directions."""
         self._outgoing[name] = way
         ordered, reliable = self._kind.fifo, self._kind.reliable
         self.host.links[name] = Link(self.host.name, name, ordered=ordered, reliable=reliable)
         self._incoming[name] = Link(name, self.host.name)
 
     def start(self) -> None:
-        """Boot the node: its next epoch, with fresh memory. What it answers to an older operation is dropped."""
+        """Boot the node in its next epoch, with fresh memory. Results of earlier operations are dropped."""
         host = self.host
         host.stop()
         host.open = None
@@ -155,12 +153,12 @@ class LocalNode:
         self._settle("start")
 
     def restart_empty(self) -> None:
-        """Boot a client, without what the one before it stored."""
+        """Reboot a client with an empty disk."""
         self.host.disk = Disk()
         self.start()
 
     def invoke(self, op: Invocation) -> None:
-        """Have a client carry out an operation."""
+        """Start an operation on a client."""
         host = self.host
         host.open = op.operation
         node = host.node
@@ -185,7 +183,7 @@ class LocalNode:
     # Faults
 
     def cut(self, src: str, dst: str, unit: int) -> None:
-        """Drop what goes over a link of this node, one that leaves it or one that comes in."""
+        """Drop the messages on an outgoing link, or on an incoming link unless links are reliable."""
         effect = self._effects.setdefault(unit, Effect(unit=unit, family="partition"))
         if src == self.host.name:
             self.host.links[dst].cut(effect)
@@ -199,7 +197,7 @@ class LocalNode:
             self.host.links[dst].disturb(fault, effect)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does to a link of this node, and send what it kept back."""
+        """End a fault on one of this node's links, and send the messages that it held."""
         if src != self.host.name:
             self._incoming[src].mend(unit)
             return
@@ -215,14 +213,14 @@ class LocalNode:
                 sent += len(data)
 
     def take_counts(self) -> dict[int, int]:
-        """How often each unit had an effect here since this was last asked."""
+        """Return and reset the effect count of each fault."""
         counts = {unit: effect.count for unit, effect in self._effects.items() if effect.count}
         for unit in counts:
             self._effects[unit].count = 0
         return counts
 
     def watch(self, watched: Sequence[Watched]) -> None:
-        """These moments are waited for from now on, and no others."""
+        """Replace the set of trigger events to report."""
         if any(one.moment == "role" for one in watched) and not any(one.moment == "role" for one in self.watched):
             self.host.role = self.host.believes() if self.host.up else ""
         self.watched = tuple(watched)
@@ -240,7 +238,7 @@ class LocalNode:
             self._set(name, ticket, clock.takes(time_left))
 
     def jump(self, step: int) -> None:
-        """Have the node's clock step."""
+        """Step the node's clock by this many nanoseconds."""
         self.host.go_wrong().step += step
 
     # Events
@@ -293,7 +291,7 @@ class LocalNode:
             self._failed(failure)
 
     def _settle(self, event: object) -> None:
-        """After a handler: let its outputs go, or hold them."""
+        """Finish a handler: flush its writes, and release its outputs or hold them for a sync."""
         host = self.host
         if isinstance(host.disk, FileDisk):
             host.disk.write()
@@ -317,7 +315,7 @@ class LocalNode:
                 self._sync()
 
     def _sync(self) -> None:
-        """Begin a sync of all that was written; one at a time, each for all handlers that asked since the last."""
+        """Start syncing all writes so far. One sync runs at a time, and serves all requests since the previous one."""
         self._syncing = True
         disk, epoch = self.host.disk, self.host.epoch
         mark = disk.mark()
@@ -402,7 +400,7 @@ class LocalNode:
             self._fire("complete", op.f)
 
     def _fire(self, moment: TriggerEvent, type_: str) -> None:
-        """Tell of a moment that a trigger waits for, and go on when that has been dealt with."""
+        """Report an event if it is watched, and block until it has been handled."""
         for one in self.watched:
             if one.moment == moment and one.type in ("", type_) and self._is_at(one):
                 self._moment(moment, type_)
@@ -418,7 +416,7 @@ class LocalNode:
 
 
 def type_of(event: object) -> str:
-    """What a trigger calls the event: a message's class, an operation's f, a timer's name, or "start"."""
+    """Return the event's type for triggers: a message's class, an operation's f, a timer's name, or "start"."""
     if isinstance(event, Invocation):
         return event.f
     return type(event).__name__ if isinstance(event, Message) else str(event)

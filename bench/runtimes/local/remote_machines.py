@@ -1,4 +1,4 @@
-"""The hosts of a remote world, as the machines that its servers run on (bench/runtimes/local/machines.py)."""
+"""Implements `Machines` (machines.py) for remote hosts."""
 
 import shutil
 import tempfile
@@ -22,7 +22,7 @@ from .machines import PROGRAM, log_name
 
 
 class Hosts:
-    """Servers on hosts, one after the other and again from the first, reached over one connection to each.
+    """Assigns servers to hosts round-robin, with one SSH connection per host.
 
     Raises UsageError with the problems of all hosts.
     """
@@ -99,11 +99,11 @@ class Hosts:
                 )
 
     def _shared(self, surplus: int) -> Iterator[str]:
-        """The hosts that a firewall cannot cut off. There are `surplus` more servers than hosts."""
-        places = [agent.address for agent in self.agents]
+        """Yield an error for each host that a firewall cannot isolate. There are `surplus` more servers than hosts."""
+        addresses = [agent.address for agent in self.agents]
         for number, agent in enumerate(self.agents):
             here = agent.address == agent.seen_from
-            if agent.address and (here or number < surplus or places.count(agent.address) > 1):
+            if agent.address and (here or number < surplus or addresses.count(agent.address) > 1):
                 why = "Splitbrain runs there too" if here else "it has several servers"
                 yield f"{agent.host}: cannot be partitioned with nftables: {why}: remove --network nftables"
 
@@ -120,7 +120,7 @@ class Hosts:
 
 
 class RemoteProcess:
-    """A server's process on a host, under a name that no other had."""
+    """A server's process on a host. Its name is unique within the run."""
 
     pid: int | None = None
 

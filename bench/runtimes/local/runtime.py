@@ -1,4 +1,4 @@
-"""The local world, as the runner drives it (bench/runtimes/actions.py)."""
+"""Performs the runner's actions (bench/runtimes/actions.py) on Python nodes, in real time."""
 
 import asyncio
 import os
@@ -41,20 +41,20 @@ from .node import Links, LocalNode
 from .server import Server
 
 PATIENCE = 120.0
-"""Seconds that servers have to start, as databases have: where the machine is busy, Python takes half a minute."""
+"""The servers' startup timeout, in seconds, as for databases. On a busy machine, Python can take 30 s to start."""
 FINEST = 0.001
-"""A loop's timers are no more precise than this (seconds): what is due sooner is waited for by looking again."""
+"""The resolution of the event loop's timers, in seconds. Shorter waits use polling."""
 
 
 class LocalRuntime(BaseRuntime[FaultInjector]):
-    """The deployment of a test: its servers as processes, its clients c0, c1, … in this one, in real time.
+    """Runs a deployment in real time: servers in separate processes, and clients c0, c1, … in this process.
 
-    `model` bounds the faults. Logs of servers are written to `logs`, a directory that exists; without it they are not
-    kept. Packets are written to the file `capture`, where the network can. `machines` says where servers run, given
-    their names and those of the other nodes: here, unless it is given.
+    `model` limits the faults. Server logs are kept only if `logs`, an existing directory, is passed. Packets are
+    written to `capture` if the network supports that. `machines` takes the names of the servers and of the other nodes,
+    and returns where the servers run; the default is this machine.
 
-    To be used in a `with` statement, at whose end all processes have ended. `perform` and `advance` raise
-    ContractError for what a handler does that it may not, and if a server ends by itself.
+    Use it as a context manager, which ends all processes on exit. `perform` and `advance` raise ContractError if a
+    handler violates the node contract, or a server exits unexpectedly.
     """
 
     def __init__(
@@ -78,13 +78,14 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._kind = Links(derive(test.seed, "network"), model.fifo, model.reliable)
         threads = tuple(f"c{thread}" for thread in range(test.clients))
         servers, others = tuple(deployment.servers), threads if deployment.admin is None else (*threads, ADMIN)
-        find = machines or (lambda servers, others: ThisMachine((*servers, *others), test, logs, capture))
-        self._machines = find(servers, others)
+        new_machines = machines or (lambda servers, others: ThisMachine((*servers, *others), test, logs, capture))
+        self._machines = new_machines(servers, others)
         self._loop = asyncio.new_event_loop()
         self._secret = secrets.token_bytes(32)
         read = reader_of(model, elsewhere=self._machines.elsewhere)
         self._blind = read is None and asks(model)
-        model = without(model) if self._blind else replace(model, excerpt=None)  # servers' processes have taken it
+        # The server processes have already applied `excerpt`.
+        model = without(model) if self._blind else replace(model, excerpt=None)
         address, log = self._machines.network.address, self._machines.log
         self._servers = {name: Server(name, address(name), log(name), read, self._spawn) for name in servers}
         self._inside = {name: Client(name, address(name)) for name in others}
@@ -94,7 +95,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         self._coordinator = coordinator = Coordinator(
             self._servers, self._inside, self._reports, self._clock, self._loop, self._machines, memory=read is not None
         )
-        levers = FaultPrimitives(
+        primitives = FaultPrimitives(
             time=coordinator,
             servers=coordinator,
             links=coordinator.links,
@@ -103,7 +104,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             admin=self._inside.get(ADMIN),
         )
         self._injector = coordinator.injector = FaultInjector(
-            levers,
+            primitives,
             self._reports,
             groups=deployment.groups,
             clients=others,
@@ -138,22 +139,19 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         return self._clock.now
 
     def perform(self, action: Action) -> None:
-        """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        """Perform an action now. The next `advance` returns any resulting events."""
         super().perform(action)
         self._coordinator.refresh_watch()
         if isinstance(action, Arm):
             with self._coordinator.standstill():
-                pass  # so that every node looks out for it before anything else happens
+                pass  # Ensures that every node watches for the trigger before anything else happens.
 
     def _heal(self) -> None:
         super()._heal()
         self._healing = True
 
     def advance(self, until: int | None) -> list[RuntimeEvent]:
-        """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
-
-        Returns its reports, or [] if there are none up to `until`.
-        """
+        """Run until there are events to report, and return them. Return [] at the time `until` (nanoseconds)."""
         coordinator = self._coordinator
         if not self._reports and coordinator.error is None and not self._healed():
             self._run(until)
@@ -166,15 +164,15 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
 
     @property
     def restart(self) -> int:
-        """As long as all of them took to start at first, on this machine, as busy as it is."""
+        """The expected restart time in nanoseconds: as long as the first start of all servers took."""
         return self._restart
 
     def findings(self) -> tuple[Finding, ...]:
-        """None, because the bench does not look into servers that are processes."""
+        """Return no findings, because Splitbrain does not inspect the state of server processes."""
         return ()
 
     def record(self) -> RuntimeRecord:
-        """The logs are those of clients. Servers write theirs themselves."""
+        """Return the run's record. It has only the clients' logs, because servers write their own log files."""
         roles, asked = role_spans(self._coordinator.roles, self._ended), self._coordinator.answerers
         return RuntimeRecord(
             effects=self.effects,
@@ -184,7 +182,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
         )
 
     def pids(self) -> dict[str, int]:
-        """The numbers of the servers' processes, by name."""
+        """Return the pid of each running local server."""
         return {name: server.pid for name, server in self._servers.items() if server.pid is not None}
 
     def close(self) -> None:
@@ -205,7 +203,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             if hasattr(client, "local"):
                 client.local.close()
         self._coordinator.closed = True
-        self._look()  # since to close a connection takes a turn of the loop, and so does to end its protocol
+        self._look()  # Closing a connection takes one loop iteration, and ending its protocol takes another.
         self._look()
         self._loop.run_until_complete(self._loop.shutdown_default_executor())
         self._loop.close()
@@ -292,17 +290,17 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
                 timer.cancel()
 
     def _interrupt(self, number: int, frame: FrameType | None) -> None:
-        """The user pressed Ctrl-C: end between two events, or at once if that has been tried."""
+        """Handle Ctrl-C: stop between two events the first time, and immediately the second time."""
         if not INTERRUPTS.is_new():
             return
         if self._interrupted:
             raise KeyboardInterrupt
         self._interrupted = True
-        if self._waits:  # else the loop is at something short, which is to become whole
+        if self._waits:  # Otherwise the loop is running a short task, which must finish.
             self._loop.call_soon_threadsafe(self._coordinator.wake)
 
     def _look(self) -> None:
-        """Deal with what is there, without waiting."""
+        """Run one iteration of the event loop, without waiting."""
         self._loop.call_soon(self._loop.stop)
         self._loop.run_forever()
 
@@ -312,7 +310,7 @@ class LocalRuntime(BaseRuntime[FaultInjector]):
             return False
         self._healing = False
         with self._coordinator.standstill():
-            pass  # so that all has been counted
+            pass  # Collects the final fault counts.
         self._reports.append(Healed())
         return True
 

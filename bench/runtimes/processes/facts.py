@@ -1,4 +1,4 @@
-"""The facts that every run of a database shows."""
+"""The default options and the limits that are shown with every database run."""
 
 from splitbrain.systems.system import System
 

@@ -6,14 +6,14 @@ import sys
 from typing import Final
 
 PATIENCE: Final = 30.0
-"""Seconds that a server has to answer the bench. It takes a millisecond, or more where the machine is busy."""
+"""The timeout for a server's response, in seconds. It normally takes a millisecond, but longer under load."""
 
 
 def search_path() -> str:
-    """The folders in which this process looks for modules, as a PYTHONPATH for those that it starts."""
+    """Return `sys.path` as a PYTHONPATH for child processes."""
     return os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
 
 
 def dying_with_us() -> tuple[str, ...]:
-    """The beginning of a command that the kernel kills when this process ends."""
+    """Return a command prefix that makes the kernel kill the child when this process exits; () without setpriv."""
     return ("setpriv", "--pdeathsig", "KILL", "--") if shutil.which("setpriv") else ()

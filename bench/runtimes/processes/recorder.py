@@ -18,7 +18,7 @@ from ..nodes.clock import RunClock
 MOST_LINES: Final = 5000
 """Of each server, the record has at most this many lines. The log files have all."""
 MOST_READ: Final = 20 * MOST_LINES
-"""It looks for them among so many, because a log without time stamps would be searched to its end."""
+"""The most lines to scan per log. Without this limit, a log without timestamps would be read to its end."""
 LONGEST_LINE: Final = 1000
 _STAMP: Final = re.compile(
     r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
@@ -35,7 +35,7 @@ class Recorder:
     def __init__(self, clock: RunClock, *, ignores_servers: bool = False) -> None:
         self._ignores_servers = ignores_servers
         self.spans: dict[int, tuple[int, int]] = {}
-        """When the adapter was called for each operation that was answered, and when it returned."""
+        """The start and end times of the adapter call for each completed operation."""
         self._program_exits: list[str] = []
         self._deaths: Counter[str] = Counter()
         self._asked: dict[int, str] = {}
@@ -52,11 +52,11 @@ class Recorder:
         self.spans[operation] = started - self._clock.origin, ended - self._clock.origin
 
     def died(self, client: str) -> None:
-        """Note that the process of a client has ended by itself."""
+        """Record that a client's process exited unexpectedly."""
         self._deaths[client] += 1
 
     def program_exited(self, client: str, description: str) -> None:
-        """Note that the program of a `Process` client has ended by itself."""
+        """Record that the program of a `Process` client exited unexpectedly."""
         self._program_exits.append(f"{client}: {description}")
 
     @property
@@ -77,7 +77,7 @@ class Recorder:
         return self._asked.get(operation, "")
 
     def role(self, server: str, role: str) -> None:
-        """Note the role that a server has now; "" if it has none or does not answer."""
+        """Record a server's current role; "" if it has none or does not respond."""
         with self._lock:
             changes = self._changes.setdefault(server, [])
             if not changes or changes[-1][1] != role:

@@ -1,7 +1,7 @@
-"""Finds, stops and ends all processes of a server that is not ours.
+"""Starts, finds, pauses and kills all the processes of an external server.
 
-A program may start processes that leave its process group and outlive it. They are found by a mark in the environment
-that they inherit. Processes that overwrite their environment with a title are found by their session.
+A program may start processes that leave its process group and outlive it. They are found by a *mark*, an inherited
+environment variable. Processes that overwrite their environment with a title are found through their ancestors.
 """
 
 import os
@@ -17,11 +17,11 @@ from .throttling import tree
 from .workspace import MARK, Process, marked, start_of, state
 
 FINEST: Final = 0.002
-"""How often it is looked whether processes have come to an end or to a halt (seconds)."""
+"""Seconds between polls while waiting for processes to stop or exit."""
 
 
 class Processes:
-    """The processes of one server. `mark` is what they bear, `log` the file to which they write."""
+    """The processes of one server. `mark` identifies them, and `log` receives their output."""
 
     def __init__(self, mark: str, log: Path) -> None:
         self._mark = mark
@@ -30,7 +30,7 @@ class Processes:
         self._behind: list[int] = []
 
     def talk(self, command: Sequence[str], environment: Mapping[str, str], directory: Path) -> subprocess.Popen[bytes]:
-        """Start this one, in that directory, with pipes as its standard input and output."""
+        """Start a command with pipes as its standard input and output."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(
                 command,
@@ -46,7 +46,7 @@ class Processes:
         return process
 
     def start(self, commands: Sequence[Sequence[str]], environment: Mapping[str, str], directory: Path) -> list[int]:
-        """Start these, in that directory, and give their numbers. They die with this process."""
+        """Start the commands, and return the pids of all commands started since the last `kill`."""
         for command in commands:
             with self._log.open("ab") as log:
                 self._started.append(
@@ -64,21 +64,21 @@ class Processes:
 
     @property
     def ended(self) -> int | None:
-        """The exit code of one that has ended by itself, None while all run.
+        """The exit code of a command that has exited, or None if all are running.
 
-        One that went into the background has ended well, and what it started there goes on in its place.
+        A daemonized command, which exited with 0 and left background processes, counts as running.
         """
         codes = (process.poll() for process in self._started)
         return next((code for code in codes if code or (code == 0 and not self._in_background())), None)
 
     def all(self) -> list[Process]:
-        """All of them, with when they started."""
+        """Return all the server's live processes, with their start times."""
         found = ((pid, start_of(pid)) for pid in self._found())
         return [Process(pid, started) for pid, started in found if started is not None]
 
     def kill(self) -> None:
         """End all of them at once (SIGKILL), and wait until they are gone."""
-        self.pause()  # nobody starts another one meanwhile
+        self.pause()  # Prevents them from forking meanwhile.
         while self._signal(signal.SIGKILL):
             for process in self._started:
                 process.poll()
@@ -94,11 +94,11 @@ class Processes:
             time.sleep(FINEST)
 
     def resume(self) -> None:
-        """Let all of them go on (SIGCONT)."""
+        """Resume all processes (SIGCONT)."""
         self._signal(signal.SIGCONT)
 
     def _in_background(self) -> bool:
-        """Whether there are processes that none of those started which still run."""
+        """Return whether a process is alive that does not descend from a running command."""
         if not any(state(pid) not in "ZX" for pid in self._behind):
             running = [process.pid for process in self._started if process.poll() is None]
             below = {each.pid for pid in running for each in tree(pid)}
@@ -106,12 +106,12 @@ class Processes:
         return bool(self._behind)
 
     def _signal(self, number: int) -> list[int]:
-        """Send a signal to all of them that are there, and say which."""
-        found = self._found()
-        for pid in found:
+        """Signal all live processes, and return their pids."""
+        pids = self._found()
+        for pid in pids:
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
-        return found
+        return pids
 
     def _found(self) -> list[int]:
         return list(marked(self._mark, {process.pid for process in self._started}))

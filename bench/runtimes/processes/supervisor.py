@@ -29,7 +29,7 @@ S = TypeVar("S", bound=Supervised)
 
 @dataclass
 class _Shortage:
-    """One unit's fault of resources at one server."""
+    """One resource fault at one server."""
 
     fault: Fault
     effect: Effect
@@ -43,10 +43,10 @@ class _Shortage:
 
 
 class Supervisor(Generic[S]):
-    """The levers `Servers` and `Resources` for real processes.
+    """The `Servers` and `Resources` fault primitives for real processes.
 
-    A slow server is stopped and continued many times a second, which would undo a pause. So the slowing ends before a
-    pause or a kill, and begins again afterwards. A limit on open files does not pass to the processes of a new start.
+    A slow server is stopped and resumed many times a second, which would undo a pause. So throttling ends before a
+    pause or a kill, and resumes afterwards. A limit on open files does not survive a restart.
     """
 
     def __init__(self, servers: Mapping[str, S]) -> None:
@@ -85,7 +85,7 @@ class Supervisor(Generic[S]):
             shortage.limit.end()
 
     def close(self) -> None:
-        """Slow no server down any more."""
+        """Stop throttling all servers."""
         for name, shortages in self._shortages.items():
             self._suspend(name)
             shortages.clear()

@@ -15,29 +15,29 @@ from splitbrain.support.linux import pidfd_open, pidfd_send_signal
 from .workspace import Process, start_of
 
 PERIOD: Final = 0.05
-"""Seconds in which a slowed process runs and stands still once: less than what systems take for a failure."""
+"""The length of one stop-and-run cycle, in seconds. It is shorter than typical failure detection timeouts."""
 
 Those: TypeAlias = Callable[[], Sequence[Process]]
-"""Which processes are meant, at the moment at which it is asked: `partial(tree, pid)`, for example."""
+"""A callback that returns the current target processes, such as `partial(tree, pid)`."""
 
 
 def tree(root: int) -> list[Process]:
     """The process and all that descend from it at present, parents first; [] if it has ended."""
     started = start_of(root)
-    found = [] if started is None else [Process(root, started)]
-    for process in found:
+    processes = [] if started is None else [Process(root, started)]
+    for process in processes:
         for child in _children(process.pid):
-            born = start_of(child)
-            if born is not None and all(child != each.pid for each in found):
-                found.append(Process(child, born))
-    return found
+            child_started = start_of(child)
+            if child_started is not None and all(child != each.pid for each in processes):
+                processes.append(Process(child, child_started))
+    return processes
 
 
 class Slow:
-    """Processes made slow: all of `those` stand still (SIGSTOP) for `share` of the time, from now on.
+    """Throttles processes by stopping them (SIGSTOP) for the fraction `share` of each period.
 
-    A thread of this process does it until `end`. Nobody else may stop or resume them meanwhile. Which process is meant
-    is not mistaken when its number is given out again.
+    A background thread does this until `end`. No other code may stop or resume the processes meanwhile. Signals go
+    through pidfds, so a reused pid is never hit.
     """
 
     def __init__(self, those: Those, share: float, period: float = PERIOD) -> None:
@@ -50,7 +50,7 @@ class Slow:
         self._thread.start()
 
     def end(self) -> int:
-        """Let them run again as they can. Returns for how long they stood still, in nanoseconds."""
+        """Stop throttling, and return the total stopped time in nanoseconds."""
         self._over.set()
         self._thread.join()
         return self._stood
@@ -64,10 +64,10 @@ class Slow:
 
 
 class FileLimit:
-    """Processes that can open no further files or connections than each has now (EMFILE).
+    """Prevents processes from opening more files or connections than they have now (EMFILE).
 
-    `count` is how many processes that hit. One that is started meanwhile inherits its parent's limit. Only the soft
-    limit changes, so that it can be lifted without privileges, and a program that raises its own undoes it.
+    New processes inherit their parent's limit. Only the soft limit changes, so that it can be restored without
+    privileges. A program that raises its own limit therefore undoes the fault.
     """
 
     def __init__(self, those: Those) -> None:
@@ -85,7 +85,7 @@ class FileLimit:
         return len(self._before)
 
     def end(self) -> None:
-        """Put the limits back, also those of processes that were started meanwhile."""
+        """Restore the limits, including the inherited limits of new processes."""
         usual = next(iter(self._before.values()), None)
         for process in self._those():
             soft = self._before.get(process, usual)
@@ -97,9 +97,9 @@ class FileLimit:
 
 @contextmanager
 def _still(those: Those) -> Iterator[int | None]:
-    """Have them stand still. Gives the time at which the first one stopped, by the monotonic clock; None if none did.
+    """Stop the processes during the block. Yield the monotonic time of the first stop, or None if there was none.
 
-    Children that were made before their parent stopped are found in a further look, which may take long.
+    The search is repeated to find children forked before their parent stopped, which may take a while.
     """
     handles: dict[Process, int] = {}
     since = None
@@ -122,7 +122,7 @@ def _still(those: Those) -> Iterator[int | None]:
 
 
 def _stop(process: Process) -> int:
-    """Stop a process; the file descriptor by which it is known from now on, -1 if it has ended."""
+    """Stop a process and return its pidfd, or -1 if it has exited."""
     try:
         handle = pidfd_open(process.pid)
     except OSError:
@@ -148,6 +148,6 @@ def _children(pid: int) -> list[int]:
 
 
 def _lowest_free(pid: int) -> int:
-    """The number that the next file would get that the process opens."""
+    """Return the process's lowest unused file descriptor."""
     taken = {int(name) for name in os.listdir(f"/proc/{pid}/fd")}
     return next(number for number in range(len(taken) + 1) if number not in taken)

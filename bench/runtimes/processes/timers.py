@@ -1,4 +1,4 @@
-"""Calls that are due at a later time, for worlds that run without an event loop."""
+"""A timer queue for runtimes that have no event loop."""
 
 import heapq
 from collections.abc import Callable
@@ -11,7 +11,7 @@ from ..nodes.clock import Clock
 
 
 class Timers:
-    """The lever `Time`. The world waits for `seconds_left` at most, and then calls `run_next`."""
+    """The `Time` fault primitive. The runtime waits for at most `seconds_left`, and then calls `run_next`."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -32,7 +32,7 @@ class Timers:
         heapq.heappush(self._heap, (self._clock.now + delay, next(self._order), function, arguments))
 
     def standstill(self) -> AbstractContextManager[None]:
-        """Do nothing: foreign programs go on, and a fault is aimed at the state that was seen last."""
+        """Do nothing: external programs keep running, and fault targets are chosen from the last observed state."""
         return nullcontext()
 
     def run_next(self) -> bool:

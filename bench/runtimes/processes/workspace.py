@@ -1,7 +1,7 @@
-"""Records the processes and files of a run before they are used, so that they can be removed after a kill.
+"""Records a run's processes and files, so that they can be removed even if Splitbrain is killed.
 
-Each local world has a workspace, a directory of its own, with a record of its processes. A process is known by its
-number and the time at which it started, so that a number that was given out again is never taken for it.
+Each local run has a *workspace*: a temporary directory with a list of its processes. A process is identified by its pid
+and start time, so that a reused pid is never mistaken for it.
 """
 
 import contextlib
@@ -20,23 +20,23 @@ from splitbrain.systems.temporary import MARKER, TemporaryDirectory, abandoned
 RECORD: Final = "owned"
 """The file in a workspace that names the processes: one on each line, the bench itself first."""
 MARK: Final = "SPLITBRAIN_SERVER"
-"""The variable in the environment of programs that are not ours, which names the workspace and the server."""
+"""The environment variable that marks an external server's processes with their workspace and server."""
 
 _PR_SET_PDEATHSIG: Final = 1
 
 
 class Process(NamedTuple):
-    """A process: its number, and when it started (clock ticks since boot)."""
+    """A process's pid and start time (clock ticks since boot)."""
 
     pid: int
     started: int
 
 
 class Workspace:
-    """A directory of this process's own, with the record of what it started. What is in it in the end is copied to the
-    directory `keep`; `problem` says why it was not, if so.
+    """A run's temporary directory, with the list of its processes.
 
-    Raises RunDirectoryError if it cannot be made.
+    `close` copies its contents to `keep`, if passed, and sets `problem` if that fails. Raises RunDirectoryError if the
+    directory cannot be created.
     """
 
     def __init__(self, keep: Path | None = None) -> None:
@@ -51,7 +51,7 @@ class Workspace:
         self.own(os.getpid())
 
     def own(self, pid: int) -> None:
-        """Write down a child."""
+        """Add a process to the list."""
         started = start_of(pid)
         if started is not None:
             self._record.write(f"{pid} {started}\n")
@@ -65,20 +65,20 @@ class Workspace:
         if keep is not None:
             try:
                 shutil.copytree(self.path, keep, symlinks=True, ignore=_no_data)
-            except OSError as error:  # of several files, where there is more than one
+            except OSError as error:  # This may combine the errors of several files.
                 self.problem = f"not all data could be saved in {keep}: {error}; try another --runs-dir"
         self._directory.close()
 
 
 class Removed(NamedTuple):
-    """How much was left behind, and is no more."""
+    """The numbers of leftover workspaces and processes that `clean` removed."""
 
     workspaces: int
     processes: int
 
 
 def clean() -> Removed:
-    """End the processes and remove the workspaces of benches that are gone. Those of a bench that lives stay."""
+    """Kill the processes and remove the workspaces of runs whose main process has exited."""
     workspaces = processes = 0
     for directory in abandoned():
         recorded = _recorded(directory)
@@ -104,7 +104,7 @@ def start_of(pid: int) -> int | None:
 
 
 def cpu_of(pid: int, *, ended_children: bool = False) -> float:
-    """The seconds of the processor that a process has taken; 0 if it is gone, and on other systems than Linux."""
+    """Return a process's CPU time in seconds; 0 if it has exited, or if this is not Linux."""
     if not sys.platform.startswith("linux"):
         return 0.0
     try:
@@ -115,7 +115,7 @@ def cpu_of(pid: int, *, ended_children: bool = False) -> float:
 
 
 def state(pid: int) -> str:
-    """What a process does, as the kernel abbreviates it (`T` is stopped, `Z` ended); `X` if it is gone."""
+    """Return a process's state code, such as `T` (stopped) or `Z` (zombie); `X` if it does not exist."""
     try:
         return _fields(pid)[0]
     except (OSError, IndexError):
@@ -123,36 +123,35 @@ def state(pid: int) -> str:
 
 
 def marked(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
-    """The processes whose mark begins in this way, those that were `started`, and all that descend from any of them.
+    """Yield the live processes whose mark starts with `beginning` or that are in `started`, and their descendants.
 
-    Some programs write over the environment that they were given (Redis, PostgreSQL), others leave their parents: what
-    the one does not tell, the other does. Those that have ended are left out.
+    Both tests are needed: some programs overwrite their environment (Redis, PostgreSQL), and others leave their parent.
     """
-    wanted = f"{MARK}={beginning}".encode()
+    prefix = f"{MARK}={beginning}".encode()
     parents: dict[int, int] = {}
-    found = set(started)
+    roots = set(started)
     for pid in [int(name) for name in os.listdir("/proc") if name.isdigit()]:
         with contextlib.suppress(OSError, IndexError):
             parents[pid] = int(_fields(pid)[1])
             variables = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
-            if any(one.startswith(wanted) for one in variables):
-                found.add(pid)
+            if any(variable.startswith(prefix) for variable in variables):
+                roots.add(pid)
     for pid in parents:
         ancestor = pid
-        while ancestor not in found and ancestor in parents:
+        while ancestor not in roots and ancestor in parents:
             ancestor = parents[ancestor]
-        if ancestor in found and state(pid) not in "ZX":
+        if ancestor in roots and state(pid) not in "ZX":
             yield pid
 
 
 def _no_data(folder: str, names: list[str]) -> list[str]:
-    """What holds nothing to be kept: sockets, pipes, and the record."""
+    """Return the entries that `copytree` must skip: sockets, pipes, and the workspace's bookkeeping files."""
     paths = (Path(folder, name) for name in names)
     return [path.name for path in paths if path.name in (RECORD, MARKER) or not (path.is_file() or path.is_dir())]
 
 
 def _fields(pid: int) -> list[str]:
-    """What the kernel says of a process, from its state on. Raises OSError if it is gone."""
+    """Return the fields of /proc/PID/stat, beginning with the state. Raises OSError if the process is gone."""
     stat = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
     return stat.rpartition(")")[2].split()  # its name, in parentheses, may contain anything
 
@@ -162,11 +161,11 @@ def die_with(parent: int) -> None:
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
         if os.getppid() != parent:
-            os._exit(0)  # it ended before this was said
+            os._exit(0)  # The parent exited before the prctl call.
 
 
 def _maker(directory: Path) -> int:
-    """The bench of a workspace, by its name: the only thing that is known of one who did not come to write more."""
+    """Return the creator's pid from a workspace's name, for when it has not written its process list."""
     return int(directory.name.partition("-")[0])
 
 
@@ -175,7 +174,7 @@ def _alive(process: Process) -> bool:
 
 
 def _recorded(directory: Path) -> list[Process]:
-    """The processes of a workspace, the bench first. A line that was not written to its end names none."""
+    """Return a workspace's recorded processes, the main process first. An incomplete last line is ignored."""
     try:
         text = (directory / RECORD).read_text(encoding="ascii")
     except OSError:

@@ -1,4 +1,4 @@
-"""Agents on other machines, which are reached over SSH. The worlds `local` and `databases` start servers by them."""
+"""Agents on remote hosts, reached over SSH. The `local` and `adapters` runtimes use them to start servers."""
 
 from importlib.util import find_spec
 

@@ -2,9 +2,9 @@
 
     python agent.py
 
-It lives in the directory that it was uploaded to, and is commanded by JSON Lines on its standard input; it answers on
-its standard output. It ends with the connection, and then all servers have ended and the directory is gone. This file
-is all that it consists of, and its syntax is that of Python 3.7, so that a host that lacks something can say so.
+It runs in the directory that it was uploaded to, reads commands as JSON Lines from stdin, and replies on stdout. When
+the connection ends, it kills all servers and removes the directory. It is a single file in Python 3.7 syntax, so that
+it can report missing requirements even on an old host.
 """
 
 from __future__ import annotations
@@ -32,19 +32,19 @@ from typing import Any
 OLDEST = (3, 11)
 NEEDED = ("msgspec",)
 SILENCE = 30.0
-"""Seconds without a word from the bench, which asks every other second, after which it is taken for gone."""
+"""The agent exits after this many seconds without input. Splitbrain sends a heartbeat every two seconds."""
 FORGOTTEN = 600.0
-"""Seconds after which a directory whose agent does not live is removed."""
+"""The age in seconds at which a dead agent's directory is removed."""
 AT_ONCE = 1 << 16
 CODE, ARCHIVE, LOCK = "code", "code.zip", "lock"
 BUNDLE, BUNDLE_ARCHIVE = "bundle", "bundle.zip"
 CACHED_BUNDLES = 4
 PATIENCE = 10.0
-"""Seconds that nft may take to answer. It takes milliseconds."""
+"""Seconds to wait for nft, which normally takes milliseconds, or for a child to clean up."""
 
 
 class Child:
-    """A server's process, and its end of the line. One that `tidies` ends its own children when the line ends."""
+    """A server's process and the socket to it. If it `tidies`, it kills its own children when the socket closes."""
 
     def __init__(self, process: subprocess.Popen[bytes], line: socket.socket, tidies: bool) -> None:
         self.tidies = tidies
@@ -66,7 +66,7 @@ class Agent:
         self.spoken = time.monotonic()
 
     def run(self) -> None:
-        """Obey until the bench is gone."""
+        """Serve commands until stdin closes or stays silent for too long."""
         while time.monotonic() - self.spoken < SILENCE:
             for key, events in self.selector.select(1.0):
                 if key.data is None:
@@ -104,7 +104,7 @@ class Agent:
                 say({"n": number, "value": value})
 
     def serve(self, name: str, events: int) -> None:
-        """Pass on what a server says, and what it has yet to be told."""
+        """Send a server its queued input, and forward its output."""
         child = self.children[name]
         if events & selectors.EVENT_WRITE:
             self.flush(name, child)
@@ -130,7 +130,7 @@ class Agent:
         self.selector.modify(child.line, wanted, name)
 
     def ended(self, name: str) -> None:
-        """A server's line has ended, so it has, or must."""
+        """Close a server's socket, kill its process group, and report its exit code."""
         child = self.children.pop(name, None)
         if child is not None:
             self.selector.unregister(child.line)
@@ -216,9 +216,9 @@ class Agent:
 
 
 class Firewall:
-    """Rules of nftables that drop what comes from other hosts, but for SSH.
+    """nftables rules that drop TCP traffic from selected hosts, except for SSH.
 
-    They live in a table that nft owns: when it ends, however that happens, the kernel removes them.
+    The nft process owns their table, so the kernel removes them however that process exits.
     """
 
     def __init__(self, ssh: str) -> None:
@@ -243,7 +243,7 @@ class Firewall:
         self.counts()
 
     def cut(self, cuts: list[list[str]]) -> None:
-        """Drop what these units drop, each from an address, and nothing else."""
+        """Replace the rules with one for each [fault id, source address] in `cuts`."""
         commands = [f"add counter {self.table} u{unit}" for unit, _ in cuts] + [f"flush chain {self.table} cuts"]
         # Two rules, because nft 1.0.6 merges `dport != 22 sport != 22` into one comparison, which SSH matches too.
         commands += [f"add rule {self.table} cuts tcp {end} {self.ssh} accept" for end in ("dport", "sport")]
@@ -254,7 +254,7 @@ class Firewall:
         self.counts()
 
     def counts(self) -> dict[str, int]:
-        """How many packets each unit has dropped. Raises OSError if nft does not do what it is told."""
+        """Return the dropped packets per fault id. Raises OSError if this or an earlier nft command failed."""
         self.say(f"list counters table {self.table}")
         assert self.nft.stdout is not None
         errors: list[str] = []
@@ -301,7 +301,7 @@ def say(message: dict[str, Any]) -> None:
 
 
 def lacks() -> str:
-    """What this host lacks, and what to do; "" if nothing."""
+    """Describe a missing requirement of this host and its fix, or return ""."""
     if sys.version_info < OLDEST:
         version, oldest = ".".join(map(str, sys.version_info[:3])), ".".join(map(str, OLDEST))
         return f"{sys.executable} is Python {version}: select {oldest} or later with --remote-python"
@@ -313,7 +313,7 @@ def lacks() -> str:
 
 
 def bundle_cache() -> str:
-    """A private folder that outlasts the agent. If somebody else has taken its name, nothing is cached."""
+    """Return a private cache folder that outlives the agent. If it is not private, return the agent's directory."""
     path = os.path.join(os.path.dirname(os.getcwd()), f"splitbrain-bundles-{os.getuid()}")
     with contextlib.suppress(FileExistsError):
         os.mkdir(path, 0o700)
@@ -322,7 +322,7 @@ def bundle_cache() -> str:
 
 
 def forget(mine: str) -> None:
-    """Remove what agents that were killed have left behind."""
+    """Remove the directories of killed agents."""
     for other in glob.glob(os.path.join(os.path.dirname(mine), "splitbrain-agent-*")):
         try:
             status = os.lstat(other)
@@ -332,7 +332,7 @@ def forget(mine: str) -> None:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 shutil.rmtree(other, ignore_errors=True)
         except OSError:
-            continue  # it lives, or is somebody else's
+            continue  # Its agent is alive, or it belongs to another user.
 
 
 def stop(number: int, frame: FrameType | None) -> None:
@@ -340,7 +340,7 @@ def stop(number: int, frame: FrameType | None) -> None:
 
 
 def main() -> None:
-    """Be the agent of the directory that this file is in."""
+    """Run the agent in this file's directory."""
     mine = os.path.dirname(os.path.abspath(__file__))
     os.chdir(mine)
     for number in (signal.SIGHUP, signal.SIGTERM, signal.SIGINT):

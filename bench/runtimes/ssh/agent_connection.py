@@ -31,24 +31,24 @@ from .tunnel import tunnel
 from .upload import Upload
 
 ANSWER: Final = 30.0
-"""Seconds that an agent may take to start, or to answer."""
+"""The timeout for an agent's startup and for each response, in seconds."""
 SILENCE: Final = 10.0
-"""Seconds without a word from an agent after which its host is taken for lost."""
+"""A host counts as lost after this many seconds without a message from its agent."""
 BEAT: Final = 2.0
-"""Seconds between two questions that an agent is asked only to hear of it."""
+"""Seconds between heartbeats."""
 UNASKED: Final = -1
-"""The number of questions whose answers nobody waits for."""
+"""The request number of heartbeats, whose responses are ignored."""
 AT_ONCE: Final = 1 << 16
 LONGEST: Final = 1 << 20
-"""Bytes that no line of an agent reaches."""
+"""The limit on the length of an agent's message, in bytes."""
 PLACE: Final = "/tmp/splitbrain-agent-"
 
 
 class Said(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A line of an agent.
+    """A message from an agent.
 
-    The first has `pid` and the `address` and `port` of SSH, or what it `lacks`. Others are answers, the `value` of
-    number `n`, or the `data` or the `code` of the process `id`.
+    The greeting has `pid` and the SSH `address` and `port`, or a missing requirement in `lacks`. Later messages hold
+    the result `value` of request `n`, or the output `data` or exit `code` of the process `id`.
     """
 
     pid: int = 0
@@ -66,10 +66,10 @@ _DECODER: Final = msgspec.json.Decoder(Said)
 
 
 class RemoteAgent:
-    """The agent of a host, which it is uploaded to and started on, with the archive of all code that it needs.
+    """Uploads the agent and its code to a host, starts it, and sends it requests.
 
-    `lost` says why nothing is heard of it, "" while it is there; after so many seconds of `silence` it is taken for
-    lost. Raises UsageError if it cannot be started.
+    `lost` is "" while the agent is reachable, and the reason afterwards. It counts as lost after `silence` seconds
+    without a message. Raises UsageError if it cannot be started.
     """
 
     def __init__(self, host: Host, remote: Remote, upload: Upload) -> None:
@@ -120,12 +120,12 @@ class RemoteAgent:
 
     @property
     def listens(self) -> str:
-        """The address by which the host itself knows where it was reached."""
+        """The address at which the host accepted the SSH connection, as the host itself sees it."""
         return self.told.address or self.address
 
     @property
     def pid(self) -> int:
-        """The number of the agent's process on its host."""
+        """The agent's pid on its host."""
         return self.told.pid
 
     def dial(self, port: int, timeout: float) -> socket.socket:
@@ -142,17 +142,17 @@ class RemoteAgent:
                 self.address, self.seen_from = self.listens, end.getsockname()[0]
 
     def ask(self, verb: str, kind: Any = Any, **more: object) -> Any:
-        """Have the agent do something, and wait until it has; returns its answer, of that kind.
+        """Send a request, and return its response as the type `kind`.
 
-        Raises LostError if the host is lost, and if it answers anything else.
+        Raises LostError if the host is lost or the response is invalid.
         """
         number = next(self._numbers)
-        answer = self._answers[number] = queue.Queue()
+        responses = self._answers[number] = queue.Queue()
         try:
             self.tell(verb, n=number, **more)
             if self.lost:
                 raise LostError(self.lost)
-            value = answer.get(timeout=ANSWER)
+            value = responses.get(timeout=ANSWER)
         except queue.Empty:
             self._lose(f"no response for {ANSWER:g} s")
             raise LostError(self.lost) from None
@@ -167,7 +167,7 @@ class RemoteAgent:
             raise LostError(self.lost) from None
 
     def tell(self, verb: str, **more: object) -> None:
-        """Have the agent do something, if it is there."""
+        """Send a command without waiting for a response. Does nothing if the host is lost."""
         if not self.lost:
             data = json.dumps({"do": verb, **more}).encode() + b"\n"
             try:
@@ -186,7 +186,7 @@ class RemoteAgent:
         return self._codes.get(name)
 
     def fetch(self, logs: Mapping[str, Path]) -> None:
-        """Copy logs from the host. Raises LostError if it is lost; a log that there is not is left out."""
+        """Copy logs from the host, skipping missing ones. Raises LostError if the transfer fails."""
         try:
             with self._files() as files:
                 for name, path in logs.items():
@@ -241,24 +241,28 @@ class RemoteAgent:
     def _install(self, bundle: Bundle) -> None:
         """Have the agent unpack the bundle. It is sent only if the host has no intact copy. Raises LostError."""
         manifest = bundle.manifest
-        place = {"digest": bundle.digest, "directory": manifest.working_directory, "import_path": manifest.import_path}
+        arguments = {
+            "digest": bundle.digest,
+            "directory": manifest.working_directory,
+            "import_path": manifest.import_path,
+        }
         self.silence = ANSWER  # The agent is silent while it unpacks.
-        answer = self.ask("unpack", bool | dict[str, str], **place)
-        if answer is False:
+        response = self.ask("unpack", bool | dict[str, str], **arguments)
+        if response is False:
             try:
                 with self._files() as files:
                     files.putfo(io.BytesIO(bundle.archive), f"{self.directory}/{agent.BUNDLE_ARCHIVE}")
             except (OSError, EOFError, paramiko.SSHException) as error:
                 raise LostError(f"{self.host}: the bundle cannot be uploaded: {error}") from None
-            answer = self.ask("unpack", bool | dict[str, str], **place)
-        if answer is not True:
-            reason = answer.get("error") if answer else "it was corrupted in transit"
+            response = self.ask("unpack", bool | dict[str, str], **arguments)
+        if response is not True:
+            reason = response.get("error") if response else "it was corrupted in transit"
             raise LostError(f"{self.host}: the bundle cannot be unpacked: {reason}")
         self.silence = SILENCE
         self.project = f"{agent.BUNDLE}/{manifest.working_directory}"
 
     def _greeting(self, remote: Remote) -> Said:
-        """What the agent says first."""
+        """Wait for the agent's first message. Raises UsageError if the agent cannot run."""
         lines: list[Said] | None = []
         try:
             while lines is not None and not lines:
@@ -266,9 +270,9 @@ class RemoteAgent:
         except GarbledError as error:
             raise UsageError(f"{self.host}: {error}: the user's shell startup files must print nothing") from None
         if lines is None:
-            said = self._channel.recv_stderr(AT_ONCE).decode(errors="replace").strip().splitlines()
+            stderr_lines = self._channel.recv_stderr(AT_ONCE).decode(errors="replace").strip().splitlines()
             self._remove()
-            reason = said[-1] if said else f"it exited with code {self._channel.recv_exit_status()}"
+            reason = stderr_lines[-1] if stderr_lines else f"it exited with code {self._channel.recv_exit_status()}"
             raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
         if lines[0].lacks:
             raise UsageError(f"{self.host}: {lines[0].lacks}")
@@ -282,7 +286,7 @@ class RemoteAgent:
             files.rmdir(self.directory)
 
     def _measure(self) -> int:
-        """How far the host's monotonic clock is ahead of this one's (nanoseconds), by the quickest of some answers."""
+        """Estimate how far the host's monotonic clock is ahead (nanoseconds), from the fastest of ten round trips."""
         best = (1 << 62, 0)
         for _ in range(10):
             before = time.monotonic_ns()
@@ -294,7 +298,7 @@ class RemoteAgent:
     # Threads
 
     def _read(self) -> None:
-        """Take in what the agent says, until it has ended."""
+        """Dispatch the agent's messages until the connection ends."""
         reason = "the connection was closed"
         while not self.lost:
             try:
@@ -305,12 +309,12 @@ class RemoteAgent:
             if lines is None:
                 break
             self._heard = time.monotonic()
-            for said in lines:
-                self._take_in(said)
+            for message in lines:
+                self._take_in(message)
         self._lose(reason)
 
     def _more_lines(self) -> list[Said] | None:
-        """What has arrived, waited for; None at the end. Raises GarbledError for what no agent says."""
+        """Wait for data, and return the complete messages; None at EOF. Raises GarbledError for invalid output."""
         data = self._channel.recv(AT_ONCE)
         if not data:
             return None
@@ -324,20 +328,20 @@ class RemoteAgent:
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
             raise GarbledError(f"unexpected output instead of an agent message: {error}") from None
 
-    def _take_in(self, said: Said) -> None:
-        if said.n is not None:
-            if said.n in self._answers:
-                self._answers[said.n].put(said.value)
-        elif said.data is not None:
-            if said.id in self._lines:
-                self._lines[said.id].put(said.data)
-        elif said.code is not None:
-            self._codes[said.id] = said.code
-            if said.id in self._lines:
-                self._lines.pop(said.id).put(b"")
+    def _take_in(self, message: Said) -> None:
+        if message.n is not None:
+            if message.n in self._answers:
+                self._answers[message.n].put(message.value)
+        elif message.data is not None:
+            if message.id in self._lines:
+                self._lines[message.id].put(message.data)
+        elif message.code is not None:
+            self._codes[message.id] = message.code
+            if message.id in self._lines:
+                self._lines.pop(message.id).put(b"")
 
     def _watch(self) -> None:
-        """Ask the agent now and then, so that both sides know when the other is gone."""
+        """Send heartbeats, so that each side notices when the other is gone."""
         while not self._closing.wait(BEAT) and not self.lost:
             self.tell("clock", n=UNASKED)
             if time.monotonic() - self._heard > self.silence:
@@ -349,6 +353,6 @@ class RemoteAgent:
         for name in list(self._lines):
             if (line := self._lines.pop(name, None)) is not None:
                 line.put(b"")
-        for answer in list(self._answers.values()):
-            answer.put(self)
+        for responses in list(self._answers.values()):
+            responses.put(self)
         self._client.close()

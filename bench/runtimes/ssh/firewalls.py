@@ -1,4 +1,4 @@
-"""The network between the hosts of a remote world. Partitions are made with the hosts' firewalls."""
+"""The network between remote hosts. Partitions use the hosts' firewalls."""
 
 import socket
 from collections.abc import Iterator, Mapping, Sequence
@@ -69,9 +69,9 @@ def firewall_problems(agents: Sequence[RemoteAgent], advice: str) -> Iterator[st
 
 
 class Firewalls(HostNetwork):
-    """The hosts' network, in which rules of nftables make partitions, on the hosts that are not to hear.
+    """A host network that creates partitions with nftables rules on the receiving hosts.
 
-    `firewall_problems` must have prepared the hosts. Links of clients cannot be cut.
+    `firewall_problems` must have prepared the hosts. Links to and from clients cannot be cut.
     """
 
     wire: frozenset[Family] = frozenset({"partition"})
@@ -113,7 +113,7 @@ class Firewalls(HostNetwork):
         self._ask(server, "cut", cuts=rules)
 
     def _ask(self, server: str, verb: str, **more: object) -> Mapping[str, int]:
-        """What the agent answers. A host that is lost drops everything anyway, and counts nothing."""
+        """Send a firewall request, and return the response. A lost host drops everything anyway, so return {}."""
         agent = self._agents[server]
         try:
             value: Mapping[str, object] = agent.ask(verb, _ANSWER, **more) or {}

@@ -1,4 +1,4 @@
-"""The bench's end of the connection to a remote server. A channel uses it in place of a socket."""
+"""The local end of the connection to a remote server. A `Channel` uses it instead of a socket."""
 
 import os
 import select
@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 
 class Line:
-    """What is sent is given to `send`. What the other thread has put here is received; it never waits for that."""
+    """A socket-like object. Outgoing data goes to `send`. The reader thread adds incoming data with `put`."""
 
     def __init__(self, send: Callable[[bytes], None]) -> None:
         self._send = send
@@ -17,7 +17,7 @@ class Line:
         self._ready = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
 
     def put(self, data: bytes) -> None:
-        """Data has arrived; none of it means that no more will."""
+        """Add incoming data, without blocking. Empty data marks the end of the stream."""
         with self._lock:
             self._ended = self._ended or not data
             self._arrived += data
@@ -28,7 +28,7 @@ class Line:
         return self._ready
 
     def recv(self, size: int, /) -> bytes:
-        """All that has arrived, waited for; nothing at the end."""
+        """Wait for data and return all of it, regardless of `size`. Return b"" at the end of the stream."""
         select.select([self._ready], [], [])
         with self._lock:
             data = bytes(self._arrived)

@@ -28,7 +28,7 @@ logging.getLogger("paramiko").propagate = False
 
 
 class Connection(paramiko.SSHClient):
-    """A connection to a host. It closes the connection to its jump host, or ends its ProxyCommand, with itself."""
+    """An SSH connection. Closing it also closes its jump host connection, or kills its ProxyCommand."""
 
     jump: "Connection | None" = None
     proxy: "subprocess.Popen[bytes] | None" = None
@@ -72,7 +72,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
             auth_timeout=CONNECT,
             channel_timeout=CONNECT,
         )
-    except Exception as error:  # paramiko raises whatever keys, files and hosts make it raise
+    except Exception as error:  # paramiko raises many exception types for bad keys, files and hosts.
         transport = client.get_transport()
         reason = _reason(error, remote, route, logging_in=transport is not None and transport.initial_kex_done)
         with suppress(OSError, EOFError):
@@ -112,7 +112,7 @@ def _known(remote: Remote, route: Route) -> KnownHost:
 
 
 class _Anybody(paramiko.MissingHostKeyPolicy):
-    """Takes whatever key a host has."""
+    """Accepts any host key."""
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
         pass

@@ -104,7 +104,7 @@ def _agent(setting: str, tokens: Mapping[str, str]) -> str | None:
 
 
 def _jump_host(text: str) -> Host:
-    """A host of `ProxyJump`, whose address may stand in brackets, as in `me@[::1]:2222`."""
+    """Parse a `ProxyJump` host, whose address may be in brackets, as in `me@[::1]:2222`."""
     found = re.search(r"\[(.+)\]", text)
     return replace(parse_host(text.replace(found[0], "host")), name=found[1]) if found else parse_host(text)
 

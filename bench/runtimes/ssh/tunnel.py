@@ -27,10 +27,10 @@ def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: floa
 
 
 def entrance(end: socket.socket) -> tuple[str, int]:
-    """An address and a port of this machine. The one connection that is made there at once is joined to `end`."""
+    """Return a local endpoint that accepts one connection within `ENTERS_WITHIN` seconds, and relays it to `end`."""
     listener = socket.create_server(("127.0.0.1", 0))
     listener.settimeout(ENTERS_WITHIN)
-    place: tuple[str, int] = listener.getsockname()
+    endpoint: tuple[str, int] = listener.getsockname()
 
     def join() -> None:
         with suppress(OSError), end:
@@ -40,7 +40,7 @@ def entrance(end: socket.socket) -> tuple[str, int]:
             _relay(entered, end)
 
     threading.Thread(target=join, daemon=True).start()
-    return place
+    return endpoint
 
 
 def _relay(end: socket.socket, channel: paramiko.Channel | socket.socket) -> None:

@@ -51,10 +51,10 @@ def upload_for(test: Test, tested: System) -> Upload:
 def _sources(name: str, pattern: str = "**/*.py") -> Iterator[tuple[str, Path]]:
     """The files of a module or package, each with its name in an archive."""
     module = importlib.import_module(name)
-    place = name.replace(".", "/")
+    archive_path = name.replace(".", "/")
     if not hasattr(module, "__path__"):
-        yield f"{place}.py", Path(str(module.__file__)).absolute()
+        yield f"{archive_path}.py", Path(str(module.__file__)).absolute()
         return
     for folder in module.__path__:
         for path in sorted(Path(folder).glob(pattern)):
-            yield f"{place}/{path.relative_to(folder)}", path.absolute()
+            yield f"{archive_path}/{path.relative_to(folder)}", path.absolute()

@@ -9,7 +9,7 @@ from splitbrain.systems.external.cluster_client import Status
 def summary(
     cluster: RunningCluster, statuses: Mapping[str, Status], addresses: Mapping[str, Address], families: Sequence[str]
 ) -> list[str]:
-    """A line for each server and proxy, and one for all other containers. `addresses` include those of the proxies."""
+    """Return a line for each server and proxy, and one for the other containers. `addresses` includes the proxies."""
     if (containers := cluster.containers) is None:
         return []
     faults = f"faults: {', '.join(families)}" if families else "no faults from Splitbrain"

@@ -1,6 +1,6 @@
-"""The clients of databases. Each runs in a worker: a process inside the client's network, which a timeout ends.
+"""Database clients. Each runs in a *worker*: a process in the client's network, which is killed on a timeout.
 
-`launcher.py` starts workers, `worker.py` is their code, and `session.py` carries out operations there. In the bench,
-`client.py` hands operations to a worker, and `mailbox.py` waits for the answers of all. In virtual time,
-`cancellation.py` keeps a worker after a timeout, if it can abandon its operation (`abandonment.py`).
+`launcher.py` starts workers, `worker.py` is their code, and `session.py` executes their operations. In the main
+process, `client.py` sends operations over a worker's *line* (`pipe.py`), and `mailbox.py` waits for the responses. In
+virtual time, `cancellation.py` reuses a worker after a timeout if it can abandon its operation (`abandonment.py`).
 """

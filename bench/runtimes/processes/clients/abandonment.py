@@ -1,4 +1,4 @@
-"""Lets a worker abandon an operation, and finds out whether the answer to that operation could still reach it."""
+"""Lets a worker abandon an operation, and checks whether a late response could still reach the worker."""
 
 import gc
 import os
@@ -11,17 +11,18 @@ from contextlib import suppress
 from typing import Final
 
 PAUSES: Final = (0.001, 0.004, 0.01)
-"""Seconds between the looks for leftovers. A driver may close its connection in a thread."""
+"""Seconds between checks for leftovers. A driver may close its connection in a background thread."""
 
 
 class Abandoned(BaseException):
-    """Ends the wait of a driver. It is no `Exception`, so that the driver does not try again."""
+    """Interrupts a blocked driver. It is not an `Exception`, so that the driver does not retry."""
 
 
 def on_interrupt(line: int, is_given_up: Callable[[], bool]) -> None:
-    """At `interrupt`, if the operation `is_given_up`, raise Abandoned in this thread, which must be the main one.
+    """Make `interrupt` raise Abandoned if `is_given_up()`. Must be called in the main thread.
 
-    Before that the connections of the process end without a word to the servers, as they would with its death.
+    The handler first shuts down the process's network connections without a protocol goodbye, as if the process had
+    died.
     """
 
     def handle(*_: object) -> None:

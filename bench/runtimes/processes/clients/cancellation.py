@@ -1,4 +1,4 @@
-"""Calls a worker back from an operation that has timed out. A new worker costs as much as many operations."""
+"""Cancels a timed-out operation so that its worker can be reused. A new worker costs as much as many operations."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -16,7 +16,7 @@ GRACE: Final = 20 * MILLISECOND
 
 
 class Recall:
-    """Drops the worker's answers until it says that it is `Idle`. `ended` is told whether it has said so in time."""
+    """Discards the worker's responses until it reports `Idle`. `ended` receives whether it did so in time."""
 
     def __init__(self, worker: Worker, mailbox: Mailbox[Any], timers: Timers, ended: Callable[[bool], None]) -> None:
         self._line = worker.line
@@ -39,9 +39,9 @@ class Recall:
 
     def _read(self) -> None:
         try:
-            answer = self._line.recv()
+            response = self._line.recv()
         except (EOFError, OSError):
             self._end(False)
             return
-        if isinstance(answer, Idle):
+        if isinstance(response, Idle):
             self._end(True)

@@ -24,13 +24,13 @@ from .worker import Order, Raised, Sending, WorkerLocation, packed
 
 
 class Client:
-    """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`.
+    """`contact` returns the server for the next connection. Completions and unexpected errors go to `mailbox`.
 
-    With `timers`, a worker may outlive the timeout of its operation. The next operation then waits for its `Recall`.
+    With `timers`, a worker may survive the timeout of its operation. The next operation then waits for its `Recall`.
     """
 
     _open: int | None
-    """The number of the operation that the worker has not answered yet."""
+    """The number of the pending operation, if any."""
     _recall: Recall | None
     _waiting: Invocation | None
     """The operation that was invoked during the recall."""
@@ -58,7 +58,7 @@ class Client:
         self._start()
 
     def invoke(self, op: Invocation) -> None:
-        """Carry out an operation."""
+        """Send an operation to the worker, or queue it until a recall has ended."""
         if self._recall is not None:
             self._waiting = op
             self._recorder.sent(op.operation, "")
@@ -73,7 +73,7 @@ class Client:
             self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
-        """Give up the open operation, and recall or replace its worker. One that has answered keeps its driver."""
+        """Abandon the pending operation, and recall or replace its worker. A worker that has responded is kept."""
         if self._open is None:
             return
         if self._timers is not None and self._recall is None:
@@ -119,7 +119,7 @@ class Client:
 
     def _read(self) -> None:
         try:
-            answer = self._worker.line.recv()
+            response = self._worker.line.recv()
         except (EOFError, OSError):
             self._end_worker()
             self._recorder.died(self.name)
@@ -127,15 +127,15 @@ class Client:
                 self._mailbox.add(Completed(self._open, "info", error="the client's process has ended"))
                 self._open = None
             return
-        if isinstance(answer, Raised):
-            self._mailbox.add(self._explained(error_of(answer)))
-        elif isinstance(answer, ProgramExited):
-            self._recorder.program_exited(self.name, answer.description)
-        elif isinstance(answer, Sending) and self._open is not None:
-            self._server = answer.server
+        if isinstance(response, Raised):
+            self._mailbox.add(self._explained(error_of(response)))
+        elif isinstance(response, ProgramExited):
+            self._recorder.program_exited(self.name, response.description)
+        elif isinstance(response, Sending) and self._open is not None:
+            self._server = response.server
             self._recorder.sent(self._open, self._server)
         elif self._open is not None:
-            outcome, output, error, self._server, span, exchanges = answer
+            outcome, output, error, self._server, span, exchanges = response
             self._recorder.sent(self._open, self._server)
             self._recorder.timed(self._open, *span)
             self._mailbox.add(Completed(self._open, outcome, output, error, exchanges))
@@ -145,7 +145,7 @@ class Client:
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
             return error
         advice = "raise Unknown if the operation may have taken effect, or list the exception class in `unknown`"
-        said = f"client {self.name}: {type(error).__name__}: {error}"
-        explained = ContractError(said if is_mistake(error) else f"{said}; {advice}")
+        message = f"client {self.name}: {type(error).__name__}: {error}"
+        explained = ContractError(message if is_mistake(error) else f"{message}; {advice}")
         explained.__cause__ = error
         return explained

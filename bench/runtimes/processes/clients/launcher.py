@@ -37,9 +37,9 @@ a slow start therefore causes another timeout, and the client may never reach a 
 
 
 class Worker(NamedTuple):
-    """The line to a worker. `end` ends the worker, whatever it is doing, and closes the line.
+    """A worker's handle. `end` kills the worker and closes its pipe, `line`.
 
-    `interrupt` wakes a traced worker from the wait for its driver.
+    `interrupt` wakes a traced worker that is blocked in its driver.
     """
 
     line: MessagePipe
@@ -49,7 +49,7 @@ class Worker(NamedTuple):
 
 class Launcher(Protocol):
     def start(self, place: WorkerLocation) -> Worker:
-        """A new worker. Requests wait in its line until it runs. Any thread may call this."""
+        """Start a worker. Requests queue in its pipe until it runs. Thread-safe."""
 
     def close(self) -> None:
         """End all workers."""
@@ -139,7 +139,7 @@ class Processes:
         self._process.wait()
 
     def _load(self, adapter: Callable[[], Adapter]) -> str:
-        """Have the launcher load the adapter. Returns why it cannot."""
+        """Have the launcher load the adapter. Return the error message, or "" on success."""
         try:
             self._control.send_bytes(cloudpickle.dumps(adapter))
             return str(self._control.recv())
@@ -168,7 +168,7 @@ class Threads:
         return Worker(ours, partial(self._end, ours))
 
     def close(self) -> None:
-        """Threads end with their lines."""
+        """Do nothing, because each thread exits when its pipe closes."""
 
     def _serve(self, place: WorkerLocation, ours: MessagePipe, its: Connection) -> None:
         with its:
@@ -186,13 +186,13 @@ class Threads:
 
 
 class Caller:
-    """Calls functions with the database in a worker at one place. For one thread."""
+    """Calls adapter functions in a worker at one location. Not thread-safe."""
 
     def __init__(self, launcher: Launcher, place: WorkerLocation) -> None:
         self._start = partial(launcher.start, place)
         self._worker: Worker | None = None
         self._pickled: dict[Callable[..., Any], tuple[Site, bytes]] = {}
-        """The last call of each function with one site. To pickle a site takes longer than many calls do."""
+        """Caches each function's last single-site call, because pickling a site is slower than many calls."""
 
     def __call__(self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
         """`function(database, *sites)`. Raises its errors, declared ones as Refused or Unknown; OSError if it hangs."""
@@ -204,13 +204,13 @@ class Caller:
             self._worker.line.send_bytes(self._message(function, sites))
             if not self._worker.line.poll(seconds):
                 raise TimeoutError(f"the adapter has not returned within {seconds:g} s")
-            answer: Any = self._worker.line.recv()
+            response: Any = self._worker.line.recv()
         except (EOFError, OSError) as error:
             self.close()
             raise OSError(str(error) or "the adapter's process has ended") from None
-        if isinstance(answer, Raised):
-            raise error_of(answer)
-        result: T = answer
+        if isinstance(response, Raised):
+            raise error_of(response)
+        result: T = response
         return result
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Lets the main loop wait for the answers of workers and for the events of other threads at once."""
+"""Lets the main loop wait for worker responses and for events from other threads at the same time."""
 
 import select
 import selectors
@@ -28,7 +28,7 @@ class Mailbox(Generic[T]):
 
     def put(self, event: T) -> None:
         self._events.append(event)
-        with suppress(OSError):  # it rings already, or the run is over
+        with suppress(OSError):  # A wakeup is already pending, or the run is over.
             self._bell.send(b".")
 
     def add(self, event: T) -> None:
@@ -43,7 +43,7 @@ class Mailbox(Generic[T]):
         self._selector.unregister(line)
 
     def get(self, timeout: float | None) -> T | None:
-        """The next event. None if there is none within that many seconds, and sometimes sooner."""
+        """Return the next event, or None after at most `timeout` seconds. May return None early."""
         if not self._events:
             if timeout:  # epoll would round it up to a millisecond, and the gaps in a burst of requests are shorter
                 with suppress(ValueError):  # select cannot watch a descriptor with a high number
@@ -54,7 +54,7 @@ class Mailbox(Generic[T]):
         return self.take()
 
     def take(self) -> T | None:
-        """The next event that has come already."""
+        """Return the next queued event, without waiting."""
         return self._events.popleft() if self._events else None
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""The line between the bench and a worker, which carries whole messages."""
+"""The message pipe between the main process and a worker."""
 
 from os import read
 from struct import Struct
@@ -17,7 +17,7 @@ class MessagePipe(Protocol):
     def send(self, message: Any, /) -> None: ...
     def send_bytes(self, data: bytes, /) -> None: ...
     def poll(self, timeout: float, /) -> bool:
-        """Whether a message or the end of the line comes within so many seconds."""
+        """Wait up to `timeout` seconds, and return whether a message or the end of the stream has arrived."""
 
     def recv(self) -> Any:
         """The next message. Raises EOFError if the worker has ended."""

@@ -1,4 +1,4 @@
-"""Carries out the operations of one client on its connection, and turns errors into outcomes."""
+"""Executes one client's operations on its connection, and converts errors into outcomes."""
 
 import socket
 import time
@@ -29,7 +29,7 @@ from splitbrain.systems.stores.exchange import Exchange
 from ...file_limit import out_of_files
 
 REST: Final = 0.05
-"""Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+"""Seconds that a client sleeps after failing to reach a server, so that it does not use up the run's operations."""
 ADVICE: Final = (
     "clients run in separate processes; to run them in Splitbrain's process, set `shares_memory = True` in the adapter"
 )
@@ -75,7 +75,7 @@ class Session:
         self.client_exit = ""
         """How the client's program ended during the last operation, if it did."""
         self.is_busy = False
-        """Whether it is carrying out an operation."""
+        """Whether an operation is in progress."""
         self._connector = connector
         self._database = database
         self._sends_to = sends_to
@@ -86,7 +86,7 @@ class Session:
         self._asked = 0.0
 
     def carry_out(self, op: Invocation) -> Result:
-        """Raises the errors of the adapter that mean no outcome."""
+        """Execute an operation. Adapter errors that do not map to an outcome propagate."""
         self.is_busy = True
         self.client_exit = ""
         self.exchanges = ()
@@ -168,7 +168,7 @@ class Session:
         return dial(address, port, timeout)
 
     def _reason(self, error: Exception) -> Exception:
-        """Refused, Unknown or an OSError. Raises any other error again."""
+        """Translate an error to Refused, Unknown or OSError. Re-raise other errors, and descriptor exhaustion."""
         if isinstance(error, AttributeError) and error.obj is self._database and not self._database.shares_memory:
             raise ContractError(f"{error}: {ADVICE}") from error
         reason = self._database.translated(error)
@@ -177,14 +177,14 @@ class Session:
         return reason
 
     def _server(self) -> str:
-        if said := getattr(self._connection, "answered_by", ""):
-            return self._named(said)
+        if responder := getattr(self._connection, "answered_by", ""):
+            return self._named(responder)
         return next(iter(self._dialled)) if len(self._dialled) == 1 and not self.reconnects else ""
 
-    def _named(self, said: object) -> str:
+    def _named(self, identifier: object) -> str:
         """The server with this name, address, `address:port` or (address, port); "" if there is not exactly one."""
         assert self.site is not None
-        text = ":".join(map(str, said)) if isinstance(said, tuple | list) else str(said)
+        text = ":".join(map(str, identifier)) if isinstance(identifier, tuple | list) else str(identifier)
         addresses, ports = self.site.addresses, self.site.ports
         if text in addresses:
             return text
@@ -192,12 +192,12 @@ class Session:
         for name, own in self.site.localhost_ports.items():
             if port in map(str, own):
                 return name
-        found = [
+        matches = [
             name
             for name, address in addresses.items()
             if address == text or (address == host.strip("[]") and str(ports.get(name, port)) == port)
         ]
-        return found[0] if len(found) == 1 else ""
+        return matches[0] if len(matches) == 1 else ""
 
 
 def _words(error: BaseException) -> str:

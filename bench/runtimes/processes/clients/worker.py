@@ -60,9 +60,9 @@ class WorkerLocation(NamedTuple):
 
 
 Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
-"""The fields of an `Invocation`, the site for the next connections if it has changed, and whether to connect anew.
+"""An operation request: the `Invocation` fields, the site if it has changed, and whether to reconnect.
 
-Orders and answers are plain tuples, because pickle takes longer for a class than for all their values.
+Requests and responses are plain tuples, because pickling a class takes longer than pickling all their values.
 """
 Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
 """The outcome, the output and the error of an operation, and its server, span and exchanges (`Session`)."""
@@ -86,7 +86,7 @@ class GiveUp(NamedTuple):
 
 
 class Idle(NamedTuple):
-    """The answer to `GiveUp` of a worker in which nothing is left of that operation. Other workers give none."""
+    """The reply to `GiveUp` if nothing of the operation is left in the worker. Otherwise there is no reply."""
 
 
 class Interrupt(NamedTuple):
@@ -116,10 +116,10 @@ def call_bench() -> None:
 
 
 def launch(requests: int, lines: int) -> None:
-    """Obey the requests on the first socket, until the bench hangs up. The second one brings the lines of workers.
+    """Run the launcher: serve the socket `requests` until it closes. Workers' pipes arrive on the socket `lines`.
 
-    A request is a function that gives the adapter, the number of a worker to kill, an `Interrupt`, or a new number and
-    a place.
+    A request is a function that returns the adapter, the number of a worker to kill, an `Interrupt`, or the pair
+    (number, location) of a worker to start.
     """
     control = Line(requests)
     workers: dict[int, int] = {}
@@ -150,14 +150,14 @@ def launch(requests: int, lines: int) -> None:
 def serve(
     adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None, *, is_traced: bool = False
 ) -> None:
-    """Answer orders and calls until the line ends. `opened` is given the session."""
-    told, incoming, reader = "", select.poll(), LineReader(line.fileno())
+    """Run a worker: serve operations and calls until the pipe closes. `opened` receives the session."""
+    reported_server, incoming, reader = "", select.poll(), LineReader(line.fileno())
     incoming.register(line, select.POLLIN)
 
     def sends_to(server: str) -> None:
         if incoming.poll(0) or reader.unread:  # the bench has given up the operation, or has hung up
             raise EOFError
-        if server != told:
+        if server != reported_server:
             line.send(Sending(server))
 
     session = Session(*adapter, sends_to)
@@ -175,9 +175,9 @@ def serve(
                     session.disconnect()
                     if has_leftovers(line.fileno()):
                         continue
-                    data, told = pickle.dumps(Idle()), ""
+                    data, reported_server = pickle.dumps(Idle()), ""
                 else:
-                    data, told = _obey(session, request), session.server
+                    data, reported_server = _obey(session, request), session.server
                     if session.client_exit:
                         line.send(ProgramExited(session.client_exit))
             except BaseException as error:
@@ -188,9 +188,9 @@ def serve(
 
 
 def answer_to(order: Order, session: Session) -> Answer:
-    """Carry out the operation of an order."""
-    (operation, process, f, key, given, time, node), site, renew = order
-    op = Invocation(operation=operation, process=process, f=f, key=key, input=given, time=time, node=node)
+    """Execute the requested operation, and return its response."""
+    (operation, process, f, key, op_input, time, node), site, renew = order
+    op = Invocation(operation=operation, process=process, f=f, key=key, input=op_input, time=time, node=node)
     if site is not None:
         session.site = _unpacked(site)
     if renew:
@@ -200,7 +200,7 @@ def answer_to(order: Order, session: Session) -> Answer:
 
 
 def move(place: WorkerLocation) -> None:
-    """Move to the place. With namespaces this must be the only thread. Raises WorldError if the kernel refuses."""
+    """Enter the worker's network. With namespaces, this must be the only thread. Raises WorldError on failure."""
     try:
         enter(place.namespaces)
         if place.address:
@@ -215,7 +215,7 @@ def move(place: WorkerLocation) -> None:
 
 
 def _ask_tracer_to_move(address: str) -> None:
-    """The tracer takes either call for a move. Docker refuses the first before the tracer can see it."""
+    """Ask the tracer for this address by either of two calls. Docker blocks the first before the tracer sees it."""
     try:
         socket.sethostname(address)
     except PermissionError:
@@ -223,7 +223,7 @@ def _ask_tracer_to_move(address: str) -> None:
 
 
 def refuse(line: Line, error: BaseException) -> None:
-    """Answer the first request with this error."""
+    """Reply to the first request with this error."""
     with suppress(EOFError, OSError):
         line.recv_bytes()
         line.send_bytes(_portable(error))
@@ -279,7 +279,7 @@ def _allow_interrupts(line: Line, reader: LineReader, session: Session) -> None:
 
 
 def _kill(pid: int) -> None:
-    """End a worker and the programs that it has started. Nobody has waited for it yet, so its number is its own."""
+    """Kill a worker and its process group. It has not been reaped yet, so its pid cannot have been reused."""
     os.kill(pid, signal.SIGKILL)
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(pid, signal.SIGKILL)
@@ -297,13 +297,13 @@ def _dismiss(workers: Iterable[int]) -> None:
 
 
 def _obey(session: Session, order: Order) -> bytes:
-    answer = answer_to(order, session)
+    response = answer_to(order, session)
     try:
-        return pickle.dumps(answer)
+        return pickle.dumps(response)
     except Exception:
         _, _, f, *_, node = order[0]
-        what = f"client {node} returned {answer[1]!r:.80} for {f}"
-        raise ContractError(f"{what}: return None, a number, a string, or a list or dictionary of these") from None
+        problem = f"client {node} returned {response[1]!r:.80} for {f}"
+        raise ContractError(f"{problem}: return None, a number, a string, or a list or dictionary of these") from None
 
 
 def _call(database: Database, call: Call) -> Any:
@@ -317,7 +317,7 @@ def _call(database: Database, call: Call) -> Any:
 
 
 def _portable(error: BaseException) -> bytes:
-    """Many errors of drivers cannot be pickled, or not be read again."""
+    """Pickle an error with its traceback. Use a base class for the many driver errors that do not survive pickling."""
     trace = Traceback(error.__traceback__)
     try:
         if type(pickle.loads(data := pickle.dumps(Raised(error, trace))).error) is type(error):

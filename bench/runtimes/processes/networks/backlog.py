@@ -1,7 +1,7 @@
-"""Holds the TCP data of one direction in the switch, while the other direction goes on.
+"""Holds TCP data in one direction in the switch, while the other direction keeps flowing.
 
-Acknowledgements pass, because they belong to the other direction. Held data is never acknowledged in the receiver's
-name, so the sender keeps it and nothing can be lost. Frames that are not TCP pass.
+Acknowledgements pass, because they belong to the other direction. Held data is never acknowledged on the receiver's
+behalf, so the sender keeps it and nothing can be lost. Non-TCP frames pass.
 """
 
 from collections.abc import Iterator
@@ -32,7 +32,7 @@ class Backlog:
         return not self._waiting and self.valve.idle(now)
 
     def take(self, frame: bytes) -> bytes | None:
-        """Take a frame from the sender. Returns the frame that passes at once in its place, if any."""
+        """Queue a frame's data. Return the part to forward immediately, such as a bare acknowledgement, if any."""
         if not is_tcp(frame):
             return frame
         segment = Segment(frame)
@@ -65,5 +65,5 @@ class Backlog:
 
     @property
     def due(self) -> int | None:
-        """When to call `release` again; None if all that waits is held."""
+        """When to call `release` again, or None if every queued segment is held."""
         return None if all(map(self.valve.holds, self._ends)) else self.valve.free

@@ -15,13 +15,13 @@ from .nft import Rules, counters, table
 _FRAME = 1514
 """Bytes of the longest frame."""
 _PARTS = 10_000
-"""Rates are rounded to ten thousandths, since nftables draws whole numbers."""
+"""Rates are rounded to ten-thousandths, because nftables generates random integers."""
 
 
 class Bridge:
-    """The namespaces of these nodes, the bridge between them, and a table of rules for each unit in force.
+    """The nodes' namespaces, the bridge between them, and an nftables table for each active fault.
 
-    The kernel draws what is lost, not `seed`. Raises OSError if the network cannot be made.
+    The kernel chooses the lost packets, so `seed` has no effect. Raises OSError if the network cannot be created.
     """
 
     def __init__(self, names: Sequence[str], seed: int, capture: str | None) -> None:
@@ -49,11 +49,11 @@ class Bridge:
         self._add(src, dst, unit, "")
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        """Do to every packet from one node to the other what the fault says, from now on."""
+        """Start applying the fault to packets from `src` to `dst`."""
         self._add(src, dst, fault.unit, dropped(fault))
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does to the link."""
+        """End a fault on this link."""
         links = self._links.get(unit, set())
         links.discard((src, dst))
         if links:
@@ -64,7 +64,7 @@ class Bridge:
             del self._links[unit], self._seen[unit]
 
     def take_counts(self) -> dict[int, int]:
-        """How many packets each unit has dropped since this was last asked."""
+        """Return how many packets each fault has dropped since the last call."""
         counts, self._gone = self._gone, {}
         for unit, packets in counters(self._rules.run("list counters")).items():
             counts[unit] = counts.get(unit, 0) + packets - self._seen[unit]
@@ -83,7 +83,7 @@ class Bridge:
 
 
 def dropped(fault: Fault) -> str:
-    """Which packets of a link the fault drops, in the words of nft(8)."""
+    """Return the nft(8) expression that selects the packets that the fault drops."""
     if fault.family == "packets.bandwidth":
         # The kernel lets a second's worth pass at once, and `burst` comes on top of it.
         limit = f"limit rate over {fault.bandwidth} bytes/second burst {_FRAME} bytes"

@@ -16,7 +16,7 @@ _LENGTH: Final = struct.Struct(">I")
 LARGEST: Final = 1 << 16
 """Bytes that are read at once, at most."""
 LONGEST: Final = 1 << 28
-"""Bytes that no frame reaches."""
+"""The exclusive limit on a frame's size, in bytes."""
 
 
 class ClosedError(Exception):
@@ -28,11 +28,11 @@ class LostError(Exception):
 
 
 class GarbledError(Exception):
-    """What the other end says is no frame; the message says what is wrong with it."""
+    """The other end sent an invalid frame."""
 
 
 class End(Protocol):
-    """What a channel needs of a socket."""
+    """The socket methods that a channel uses."""
 
     def fileno(self) -> int: ...
     def recv(self, size: int, /) -> bytes: ...
@@ -41,7 +41,7 @@ class End(Protocol):
 
 
 class Channel(Generic[T]):
-    """One end, at which frames of that type arrive, in order."""
+    """One end of a channel. Incoming frames are decoded, in order, as the type `said`."""
 
     def __init__(self, end: End, said: Any) -> None:
         self._socket = end
@@ -53,7 +53,7 @@ class Channel(Generic[T]):
         return self._socket.fileno()
 
     def send(self, frame: msgspec.Struct) -> None:
-        """Send a frame; ClosedError if nobody can receive it."""
+        """Send a frame. Raises ClosedError if the other end is gone."""
         data = msgspec.json.encode(frame)
         try:
             self._socket.sendall(_LENGTH.pack(len(data)) + data)
@@ -61,13 +61,13 @@ class Channel(Generic[T]):
             raise ClosedError from None
 
     def receive(self) -> T:
-        """The next frame, waited for. Raises ClosedError at the end, and GarbledError if it is none."""
+        """Wait for the next frame. Raises ClosedError at the end of the stream, and GarbledError for invalid data."""
         while not self._frames:
             self._read()
         return self._frames.popleft()
 
     def waits(self, seconds: float = 0) -> bool:
-        """Wait for so many seconds at most; whether a frame, or the end, has come."""
+        """Wait up to `seconds`, and return whether a frame is buffered or the socket is readable."""
         return bool(self._frames or select.select([self._socket], [], [], seconds)[0])
 
     def close(self) -> None:

@@ -22,16 +22,16 @@ from ...file_limit import out_of_files
 
 LOOPBACK: Final = "127.0.0.1"
 SocketAddress = tuple[str, int]
-"""The address and the port of a node; port 0: nowhere."""
+"""A node's address and port. Port 0 means that the node is not listening."""
 
 PATIENCE: Final = 0.5
-"""Seconds after which a connection that nobody answers is tried again."""
+"""The timeout of a connection attempt, in seconds. The attempt is then repeated."""
 LONGEST: Final = 1 << 28
-"""Bytes that no message reaches."""
+"""The exclusive limit on a message's size, in bytes."""
 _CHALLENGE: Final = 32
 _LONGEST_HELLO: Final = 1 << 16
 CHALLENGED: Final = 2.0
-"""Seconds after which one is tried again that was answered, but brought no challenge."""
+"""Seconds to wait for the challenge on a new connection, before reconnecting."""
 _TCP_RTO_MAX_MS: Final = 44
 _LENGTH: Final = struct.Struct(">I")
 
@@ -64,17 +64,17 @@ class Incoming(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         buffer = self._buffer
         buffer += data
-        at = 0
-        while len(buffer) - at >= _LENGTH.size:
-            length = _LENGTH.unpack_from(buffer, at)[0]
+        offset = 0
+        while len(buffer) - offset >= _LENGTH.size:
+            length = _LENGTH.unpack_from(buffer, offset)[0]
             if length >= self._longest:
                 self.close()
                 return
-            end = at + _LENGTH.size + length
+            end = offset + _LENGTH.size + length
             if end > len(buffer):
                 break
-            frame = bytes(buffer[at + _LENGTH.size : end])
-            at = end
+            frame = bytes(buffer[offset + _LENGTH.size : end])
+            offset = end
             if self._src is not None:
                 self._deliver(self._src, frame)
                 continue
@@ -83,10 +83,10 @@ class Incoming(asyncio.Protocol):
                 self.close()
                 return
             self._longest = LONGEST
-        del buffer[:at]
+        del buffer[:offset]
 
     def _sender(self, hello: bytes) -> str | None:
-        """Who says this; None if that is not proved, or if another node is meant."""
+        """Return the sender of a hello frame, or None if its proof is invalid or it is for a different node."""
         try:
             src, dst, proof = msgspec.msgpack.decode(hello, type=tuple[str, str, bytes])
         except msgspec.MsgspecError:
@@ -95,14 +95,13 @@ class Incoming(asyncio.Protocol):
         return src if proved and dst == self._dst else None
 
     def close(self) -> None:
-        """End the connection."""
         if self._transport is not None:
             self._transport.close()
             self._buffer.clear()
 
 
 class Outgoing(asyncio.Protocol):
-    """The way from one node to another. The connection is made when it is needed."""
+    """The transport from one node to another. It connects on demand."""
 
     def __init__(
         self,
@@ -121,13 +120,13 @@ class Outgoing(asyncio.Protocol):
         self._waiting: list[bytes] = []
 
     def goes_to(self, place: SocketAddress) -> None:
-        """Connect to this place from now on: the other node listens there."""
+        """Set the peer's address. If it has changed, close the current connection."""
         if place != self._place:
             self.close()
             self._place = place
 
     def send(self, data: bytes) -> None:
-        """Send a message, or lose it."""
+        """Send a message. It is lost if the peer cannot be reached."""
         frame = _framed(data)
         if self._transport is not None and not self._transport.is_closing():
             self._transport.write(frame)
@@ -140,7 +139,7 @@ class Outgoing(asyncio.Protocol):
         self._transport = None
 
     def close(self) -> None:
-        """End the connection, and lose what has not left."""
+        """Close the connection, and drop unsent messages."""
         if self._connecting is not None:
             self._connecting.cancel()
             self._connecting = None
@@ -149,41 +148,41 @@ class Outgoing(asyncio.Protocol):
             self._transport = None
         self._waiting.clear()
 
-    async def _connect(self, place: SocketAddress) -> None:
+    async def _connect(self, endpoint: SocketAddress) -> None:
         try:
-            end, hello = await self._reach(place)
-            self._transport, _ = await self._loop.create_connection(lambda: self, sock=end)
+            sock, hello = await self._reach(endpoint)
+            self._transport, _ = await self._loop.create_connection(lambda: self, sock=sock)
             self._transport.write(b"".join((_framed(hello), *self._waiting)))
         except OSError as error:
-            # Mostly nobody is there: the messages are lost, as messages are.
+            # Usually the peer is down, and the messages are simply lost.
             if out_of_files(error):
                 self._loop.call_exception_handler({"message": "no connection", "exception": error})
         self._waiting.clear()
         self._connecting = None
 
-    async def _reach(self, place: SocketAddress) -> tuple[socket.socket, bytes]:
-        """A connected socket, and what is to be said first.
+    async def _reach(self, endpoint: SocketAddress) -> tuple[socket.socket, bytes]:
+        """Connect, and return the socket and the hello frame.
 
-        While nobody answers, neither yes nor no, messages wait as they do in one.
+        Attempts that time out are repeated. Meanwhile messages stay queued, as they would in a socket's buffer.
         """
         while True:
-            end = self._new_socket()
-            end.setblocking(False)
+            sock = self._new_socket()
+            sock.setblocking(False)
             try:
                 async with asyncio.timeout(PATIENCE):
-                    await self._loop.sock_connect(end, place)
+                    await self._loop.sock_connect(sock, endpoint)
                 async with asyncio.timeout(CHALLENGED):
-                    challenge = await self._challenge(end)
+                    challenge = await self._challenge(sock)
             except TimeoutError as error:
-                end.close()
+                sock.close()
                 if error.errno is not None:
                     raise
             except BaseException:
-                end.close()
+                sock.close()
                 raise
             else:
                 proof = proof_of(self._secret, challenge, self._src, self._dst)
-                return end, msgspec.msgpack.encode((self._src, self._dst, proof))
+                return sock, msgspec.msgpack.encode((self._src, self._dst, proof))
 
     async def _challenge(self, end: socket.socket) -> bytes:
         challenge = b""
@@ -196,19 +195,19 @@ class Outgoing(asyncio.Protocol):
 
 
 def proof_of(secret: bytes, challenge: bytes, src: str, dst: str) -> bytes:
-    """What only who knows the secret can answer to this challenge, for a connection from one node to another."""
+    """Return the HMAC that proves knowledge of the secret, for this challenge and this pair of nodes."""
     return hmac.digest(secret, msgspec.msgpack.encode((challenge, src, dst)), "sha256")
 
 
 def new_socket(kind: int = socket.SOCK_STREAM) -> socket.socket:
-    """A socket where this process is, for TCP or for UDP.
+    """Create a TCP or UDP socket in this process's network.
 
-    TCP tries again within a second, where that can be asked for (Linux 6.15).
+    The TCP retransmission timeout is capped at one second if the kernel supports that (Linux 6.15).
     """
-    made = socket.socket(socket.AF_INET, kind)
+    sock = socket.socket(socket.AF_INET, kind)
     with suppress(OSError):
-        made.setsockopt(socket.IPPROTO_TCP, _TCP_RTO_MAX_MS, 1000)
-    return made
+        sock.setsockopt(socket.IPPROTO_TCP, _TCP_RTO_MAX_MS, 1000)
+    return sock
 
 
 def _framed(data: bytes) -> bytes:

@@ -1,4 +1,4 @@
-"""The process between the nodes (helper_process.py), as the bench sees it."""
+"""Starts and controls the network helper process (helper_process.py)."""
 
 import os
 import pickle
@@ -16,10 +16,10 @@ from .channel import LARGEST
 
 
 class Between:
-    """The process of a network called `name`. `ready` is what it said when it was.
+    """The helper process of the network `name`. `ready` holds the node locations that it sent at startup.
 
-    `way` is the beginning of its command, `module` what it runs, `own` is told its number. Raises UsageError if it
-    cannot make the network, and WorldError if it ends.
+    `way` is its command prefix, `module` is the module to run, and `own` is called with its pid. Raises UsageError if
+    it cannot create the network, and WorldError if it exits.
     """
 
     def __init__(
@@ -48,7 +48,7 @@ class Between:
             raise
 
     def ask(self, *command: Any) -> Any:
-        """Have it carry out a command, and wait for the answer."""
+        """Send a command, and return its result."""
         try:
             with self._lock:
                 self._control.send(pickle.dumps(command))
@@ -60,20 +60,20 @@ class Between:
         return pickle.loads(data)
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        """A socket where a node is, for TCP or for UDP."""
+        """Create a TCP or UDP socket in a node's network."""
         try:
             with self._lock:
                 self._control.send(pickle.dumps(("new_socket", node, kind)))
-                _, numbers, _, _ = socket.recv_fds(self._control, LARGEST, 1)
+                _, descriptors, _, _ = socket.recv_fds(self._control, LARGEST, 1)
         except OSError:
-            numbers = []
-        if not numbers:
+            descriptors = []
+        if not descriptors:
             raise self._ended()
-        os.set_inheritable(numbers[0], False)
-        return socket.socket(fileno=numbers[0])
+        os.set_inheritable(descriptors[0], False)
+        return socket.socket(fileno=descriptors[0])
 
     def close(self) -> None:
-        """End it, and wait until it has."""
+        """Kill the process, and wait for its exit."""
         self.process.kill()
         self.process.wait()
         self._control.close()

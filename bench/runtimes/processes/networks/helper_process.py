@@ -1,7 +1,6 @@
-"""The process between the nodes of a network (a switch, a bridge or proxies), which the bench commands.
+"""The network helper process: a switch, a bridge or proxies between the nodes, controlled by Splitbrain.
 
-Its argument is the number of a file descriptor, a packet socket to the bench: pickled tuples both ways, an answer to
-each command.
+Its argument is the descriptor of a SOCK_SEQPACKET control socket. Commands are pickled tuples, and each gets a reply.
 """
 
 import pickle
@@ -17,14 +16,14 @@ from .channel import LARGEST
 
 
 class Middle(Protocol):
-    """What faults can be done to; see `Network` (network.py) for the commands."""
+    """A network implementation in the helper process. See `Network` (network.py) for the commands."""
 
     def places(self) -> Any:
-        """What the bench must know to find the nodes."""
+        """Return the addresses or ports at which Splitbrain reaches the nodes."""
         ...
 
     def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        """A socket where a node is, for TCP or for UDP."""
+        """Create a TCP or UDP socket in a node's network."""
         ...
 
     def cut(self, src: str, dst: str, unit: int) -> None: ...
@@ -34,7 +33,7 @@ class Middle(Protocol):
 
 
 def opened(make: Callable[..., Middle]) -> tuple[socket.socket, Middle] | None:
-    """Make what the bench asks for; this process then ends with the bench. Nothing if it cannot be made."""
+    """Create the requested network, and tie this process's life to its parent. Return None on failure."""
     control = socket.socket(fileno=int(sys.argv[1]))
     data = control.recv(LARGEST)
     if not data:
@@ -51,7 +50,7 @@ def opened(make: Callable[..., Middle]) -> tuple[socket.socket, Middle] | None:
 
 
 def obey(control: socket.socket, middle: Middle) -> bool:
-    """Wait for a command and carry it out; False if nobody is there to give any."""
+    """Wait for one command and execute it. Return False if the control socket is closed."""
     data = control.recv(LARGEST)
     if not data:
         return False

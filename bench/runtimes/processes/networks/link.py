@@ -18,26 +18,26 @@ from .valve import Valve
 CHUNK: Final = 1 << 16
 """The largest packet, in bytes."""
 AGAIN: Final = SECOND // 5
-"""After how long TCP sends again what was lost (nanoseconds); twice as long each further time."""
+"""TCP's first retransmission timeout, in nanoseconds. It doubles with each further loss."""
 
 
 class FaultyNetwork(Protocol):
-    """A network whose links can be cut, disturbed and mended."""
+    """A network whose links support faults. `unit` is the id of a fault."""
 
     def cut(self, src: str, dst: str, unit: int) -> None:
-        """Drop all from one node to the other, from now on."""
+        """Start dropping all traffic from `src` to `dst`."""
         ...
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        """Do to packets from one node to the other what the fault says, from now on."""
+        """Start applying the fault to packets from `src` to `dst`."""
         ...
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does."""
+        """End a fault on this link."""
         ...
 
     def take_counts(self) -> Mapping[int, int]:
-        """How many packets each unit has affected since this was last asked."""
+        """Return how many packets each fault has affected since the last call."""
         ...
 
     def close(self) -> None:
@@ -46,7 +46,7 @@ class FaultyNetwork(Protocol):
 
 
 class Link:
-    """`cuts` are the units that let nothing pass, with how many packets each has stopped. Times are nanoseconds."""
+    """The faults on one direction. `cuts` counts the packets stopped by each partition. Times are nanoseconds."""
 
     def __init__(self) -> None:
         self.cuts: dict[int, int] = {}
@@ -56,11 +56,11 @@ class Link:
         self._gone: Counter[int] = Counter()
 
     def cut(self, unit: int) -> None:
-        """Hold back what passes from now on, until the cut is mended: TCP would send again what a cut has lost."""
+        """Hold all data until the partition ends, because TCP would retransmit the lost packets."""
         self.cuts[unit] = 0
 
     def disturb(self, fault: Fault, random: Random) -> None:
-        """Have what passes be late, as the fault says. `random` is for this fault alone."""
+        """Start applying a fault. `random` must be used for this fault only."""
         if fault.reject:
             self._rejecting.add(fault.unit)
             self.cut(fault.unit)
@@ -70,7 +70,7 @@ class Link:
             self._rules[fault.unit] = Rule(fault, random)
 
     def mend(self, unit: int, now: int) -> None:
-        """End what a unit does."""
+        """End the fault with this id."""
         rule = self._rules.pop(unit, None)
         self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
         self._rejecting.discard(unit)
@@ -83,14 +83,14 @@ class Link:
         return bool(self._rejecting)
 
     def stops(self) -> bool:
-        """Whether a cut stops a packet that is here now. The first unit that cuts counts it."""
+        """Return whether a partition stops the current packet. If so, count the packet for the oldest partition."""
         for unit in self.cuts:
             self.cuts[unit] += 1
             return True
         return False
 
     def take_counts(self) -> Counter[int]:
-        """How many packets each unit has affected since this was last asked."""
+        """Return how many packets each fault has affected since the last call."""
         counts, self._gone = self._gone, Counter()
         for unit, rule in self._rules.items():
             counts[unit] += rule.count

@@ -19,7 +19,7 @@ from typing import Any, Final
 _CLONE_NEWNET: Final = 0x40000000
 _SIOCETHTOOL: Final = 0x8946
 _OFFLOADS: Final = (0x17, 0x1F, 0x24, 0x2C)
-"""Checksums, TCP segmentation, segmentation in and out: a frame must be complete when it leaves its node."""
+"""The ethtool commands for checksum offload, TSO, GSO and GRO. A frame must be complete when it leaves its node."""
 _NETWORK: Final = IPv4Address("198.18.0.0")
 """Set aside for tests of networks (RFC 2544): outside of the namespaces no machine should have such an address."""
 _SETTINGS: Final = {
@@ -28,8 +28,9 @@ _SETTINGS: Final = {
     "net/ipv4/tcp_rto_max_ms": "1000",
     "net/ipv4/tcp_timestamps": "0",
 }
-"""IPv6 only for ::1; and TCP tries again within a second (from Linux 6.15), so that a mended link is soon used.
-With time stamps TCP would discard held data as too old, because later acknowledgements have passed it."""
+"""IPv6 is enabled only for ::1. TCP retransmits within a second (from Linux 6.15), so that a healed link is soon used.
+With timestamps, TCP would discard held data as too old, because later acknowledgements have overtaken it.
+"""
 
 
 class Spaces:
@@ -54,7 +55,7 @@ class Spaces:
             return socket.socket(socket.AF_INET, kind)
 
     def _make(self, name: str) -> int:
-        """A namespace with an interface that knows where all the others are."""
+        """Create a node's namespace, with a veth interface and static neighbor entries. Return its descriptor."""
         interface = self.interfaces[name]
         _call("unshare", _CLONE_NEWNET)
         space = os.open("/proc/self/ns/net", os.O_RDONLY)
@@ -117,7 +118,7 @@ def _call(function: str, *arguments: int) -> None:
 
 
 def _complete_frames(interface: str) -> None:
-    """Have the kernel leave no work to a device, as there is none."""
+    """Disable the interface's offloads, because there is no hardware to complete the frames."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         for command in _OFFLOADS:
             value: array.array[Any] = array.array("I", [command, 0])

@@ -1,4 +1,4 @@
-"""The network that connects the nodes of the local world: the loopback interface, proxies, or namespaces."""
+"""The networks that connect local processes: the loopback interface, proxies, or namespaces."""
 
 import shutil
 import socket
@@ -24,10 +24,10 @@ from .proxy_probe import proxy_obstacle
 
 @dataclass(frozen=True)
 class NetworkKind:
-    """A kind of network of namespaces: what it needs, and what stands between the nodes.
+    """A kind of namespace network, with its requirements.
 
-    `tools` are the programs that must be here, `probe` a command for a shell in a namespace that must succeed, `module`
-    what the process between the nodes runs.
+    `tools` are the required programs, `probe` is a shell command that must succeed in a new namespace, and `module` is
+    run by the helper process.
     """
 
     name: str
@@ -53,24 +53,23 @@ BRIDGED: Final = NetworkKind(
 )
 KINDS: Final = {kind.name: kind for kind in (SWITCHED, BRIDGED)}
 BEST: Final = ("namespaces", "nftables", "loopback")
-"""What `auto` stands for: the first of them that works here."""
+"""The candidates for `auto`, which selects the first one that works on this machine."""
 BEST_EXTERNAL: Final = ("namespaces", "nftables", "proxies", "loopback")
 """The same for external servers, which cannot be partitioned on the loopback interface."""
 WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--map-root-user", "--net"))
-"""How to come to a namespace: as root, or as anybody where the kernel allows that."""
+"""Command prefixes that create a network namespace: as root, or unprivileged through a user namespace."""
 
 
 class Network(FaultyNetwork, Protocol):
-    """Where nodes are, in a network of this machine or of hosts.
+    """A network of nodes, on this machine or on remote hosts.
 
-    `wire` are the families of faults that it carries out itself, packet by packet. Those of other families that act
-    between nodes are carried out by the nodes, message by message.
+    `wire` lists the fault families that the network applies to packets. The nodes apply other link faults to messages.
     """
 
     wire: frozenset[Family]
 
     def prefix(self, node: str) -> Sequence[str]:
-        """What to put before a command so that it runs where the node is."""
+        """Return the command prefix that runs a program in the node's network."""
         ...
 
     def address(self, node: str) -> str:
@@ -82,16 +81,16 @@ class Network(FaultyNetwork, Protocol):
         ...
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        """A socket there, for TCP or for UDP, for a node that lives in the bench's own process."""
+        """Create a TCP or UDP socket in the network of a node that runs in Splitbrain's own process."""
         ...
 
     def carries(self, src: str, dst: str) -> bool:
-        """Whether this network carries out the faults in `wire` between these two nodes."""
+        """Return whether the network applies the faults in `wire` between these two nodes."""
         ...
 
 
 class Loopback:
-    """The loopback interface of this machine. It carries out no faults."""
+    """This machine's loopback interface, which supports no faults."""
 
     wire = CARRIED["loopback"]
 
@@ -127,11 +126,11 @@ class Loopback:
 
 
 class Namespaces:
-    """A namespace for each node, and a process between them, of one of KINDS.
+    """A namespace for each node, connected by a helper process of one of the `KINDS`.
 
-    As root, or in a namespace of users where the kernel allows that. `own` is told the number of the one process that
-    all depends on. Faults of packets draw from `seed`, and all packets that are delivered are written to `capture`,
-    where the kind of network can do so. Raises UsageError if this machine cannot do it.
+    Needs root or unprivileged user namespaces. `own` is called with the helper's pid. If the kind supports it, `seed`
+    determines the packet faults, and delivered packets are written to `capture`. Raises UsageError if this machine
+    cannot create the network.
     """
 
     def __init__(
@@ -190,9 +189,9 @@ class Namespaces:
 
 
 class Proxies:
-    """The loopback interface, and a proxy for each direction between two nodes (proxies.py). Needs no privileges.
+    """The loopback interface, with a proxy for each direction between two nodes (proxies.py). Needs no privileges.
 
-    `own` is told the number of the proxies' process; faults draw from `seed`.
+    `own` is called with the pid of the proxy process. `seed` seeds the faults.
     """
 
     wire = CARRIED["proxies"]
@@ -204,7 +203,7 @@ class Proxies:
         self._relays: dict[tuple[str, SocketAddress], SocketAddress] = {}
 
     def relay(self, src: str, addresses: Mapping[str, str], place: SocketAddress) -> SocketAddress:
-        """Where `src` connects in order to reach a place. That is a proxy if the place is at another server."""
+        """Return the endpoint that `src` must use to reach `place`: a proxy if that is on another server."""
         dst = next((name for name, address in addresses.items() if address == place[0]), src)
         if dst == src or not src:
             return place
@@ -250,7 +249,7 @@ class Proxies:
 
 
 def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
-    """What this machine lacks for the network of that name, in one line; "" if nothing.
+    """Return why the named network is unavailable on this machine, or "" if it is available.
 
     Python nodes connect to their proxies directly, but the connections of `external` servers must be redirected.
     """
@@ -260,7 +259,7 @@ def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
 
 
 def best(*, external: bool = False) -> str:
-    """The name of the best network that this machine can have, as is found by trying."""
+    """Probe this machine, and return the name of its best available network."""
     return next(name for name in (BEST_EXTERNAL if external else BEST) if not missing(name, external=external))
 
 
@@ -298,16 +297,16 @@ def _unavailable(name: str, reason: str, *, external: bool) -> UsageError:
 
 
 def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
-    """The first of WAYS that works here, and "", or why none does."""
+    """Return (the first working prefix in `WAYS`, ""), or ((), the reason why none works)."""
     absent = [tool for tool in kind.tools if shutil.which(tool) is None]
     if absent:
         return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"
     reason = ""
-    for way in WAYS:
-        done = _probe(*way, "sh", "-c", kind.probe)
-        if done.returncode == 0:
-            return way, ""
-        reason = done.stderr.strip().partition("\n")[0] or f"{way[0]} failed"
+    for prefix in WAYS:
+        result = _probe(*prefix, "sh", "-c", kind.probe)
+        if result.returncode == 0:
+            return prefix, ""
+        reason = result.stderr.strip().partition("\n")[0] or f"{prefix[0]} failed"
     return (), reason
 
 

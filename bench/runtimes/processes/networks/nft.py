@@ -8,12 +8,12 @@ LIBRARY: Final = "libnftables.so.1"
 TABLES: Final = (
     "table bridge u0 { chain faults { type filter hook prerouting priority 0; numgen random mod 9 < 1 drop; }; }"
 )
-"""Something that can be done only where the kernel has all that `table` needs."""
+"""A ruleset that probes for the kernel features that `table` needs."""
 _COUNTER: Final = re.compile(r"table bridge u(\d+) \{\s+counter hits \{\s+packets (\d+)")
 
 
 class Rules:
-    """Carries out commands of nft(8). Raises OSError if the library is not here, or a command fails."""
+    """Runs nft(8) commands. Raises OSError if the library is missing or a command fails."""
 
     def __init__(self) -> None:
         self._library = ctypes.CDLL(LIBRARY)
@@ -25,19 +25,19 @@ class Rules:
         self._library.nft_ctx_buffer_error(self._context)
 
     def run(self, commands: str) -> str:
-        """Carry out commands, all of them or none; returns what they print."""
+        """Run commands as one transaction, and return their output."""
         failed = self._library.nft_run_cmd_from_buffer(self._context, commands.encode())
-        said: bytes = self._library.nft_ctx_get_output_buffer(self._context)
+        output: bytes = self._library.nft_ctx_get_output_buffer(self._context)
         error: bytes = self._library.nft_ctx_get_error_buffer(self._context)
         if failed:
             raise OSError(0, f"nft: {error.decode().strip().partition(chr(10))[0]}")
-        return said.decode()
+        return output.decode()
 
 
 def table(unit: int, selected: str) -> str:
-    """A table for what one unit does to packets of bridged links (`link`): it drops those that are `selected`.
+    """Return the table for one fault, which drops the `selected` packets on the links in its set `links`.
 
-    Each is dropped before the bridge chooses where it goes to, so that it is counted once.
+    Packets are dropped before the bridge forwards them, so that each is counted once.
     """
     return f"""table bridge u{unit} {{
         counter hits {{}}

@@ -1,6 +1,7 @@
 """Applies faults to the packets that one node sends to another.
 
-Draws come from the seed of the test, the unit and the direction: equal packets in equal order have equal fates.
+Random choices are seeded by the test's seed, the fault id and the direction, so the same packet sequence is treated the
+same way.
 """
 
 from collections.abc import Mapping, Sequence
@@ -11,9 +12,9 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
 LONGEST: Final = SECOND
-"""How long a packet waits for bandwidth at most (nanoseconds): a queue is not endless."""
+"""The longest time that a packet may queue for bandwidth before it is dropped (nanoseconds)."""
 DAMAGEABLE: Final = 34
-"""Where in a frame the payload of IP begins. What is before it must be right for the frame to go anywhere."""
+"""The offset of the IP payload in a frame. The headers before it must stay intact for the frame to be delivered."""
 
 _FLAGS: Final = DAMAGEABLE + 12
 _CHECKSUM: Final = DAMAGEABLE + 16
@@ -35,7 +36,7 @@ class Rule:
         self.count = 0
 
     def queue(self, size: int, now: int) -> int | None:
-        """When the last byte of a packet passes that comes now; None if it would wait for too long."""
+        """Queue a packet, and return when its last byte passes. Return None if it would wait too long."""
         passes = max(self.free, now) + size * SECOND // self.fault.bandwidth
         if passes - now > LONGEST + size * SECOND // self.fault.bandwidth:
             return None
@@ -44,9 +45,9 @@ class Rule:
 
 
 class Way:
-    """One direction. `cuts` are the units that drop all of it, with how many packets each has dropped.
+    """One direction of a link. `cuts` maps the id of each active partition to its count of dropped packets.
 
-    While it is not `faulty`, packets may go straight through.
+    While `faulty` is false, packets may bypass `fates`.
     """
 
     __slots__ = ("_gone", "_latest", "_rules", "cuts", "faulty", "rejecting")
@@ -61,12 +62,12 @@ class Way:
         self._gone: dict[int, int] = {}
 
     def cut(self, unit: int) -> None:
-        """Drop everything from now on, also what is on the wire."""
+        """Start dropping all packets, including delayed ones."""
         self.cuts[unit] = 0
         self.faulty = True
 
     def disturb(self, fault: Fault, random: Random) -> None:
-        """Do to packets what the fault says from now on; `random` is for it alone."""
+        """Start applying a fault. `random` must be used for this fault only."""
         if fault.reject:
             self.rejecting.add(fault.unit)
             self.cut(fault.unit)
@@ -75,7 +76,7 @@ class Way:
         self.faulty = True
 
     def mend(self, unit: int) -> None:
-        """End what a unit does. What is late already stays late."""
+        """End a fault. Packets that are already delayed stay delayed."""
         self.rejecting.discard(unit)
         rule = self._rules.pop(unit, None)
         count = self.cuts.pop(unit, 0) + (rule.count if rule else 0)
@@ -83,7 +84,7 @@ class Way:
             self._gone[unit] = self._gone.get(unit, 0) + count
 
     def take_counts(self) -> Mapping[int, int]:
-        """How many packets each unit has affected since this was last asked."""
+        """Return how many packets each fault has affected since the last call."""
         counts, self._gone = self._gone, {}
         for unit, rule in self._rules.items():
             counts[unit] = counts.get(unit, 0) + rule.count
@@ -94,7 +95,7 @@ class Way:
         return {unit: count for unit, count in counts.items() if count}
 
     def drops(self) -> bool:
-        """Whether a packet that is here now is dropped, counted by the first unit that cuts."""
+        """Return whether a partition drops the current packet. If so, count the packet for the oldest partition."""
         for unit in self.cuts:
             self.cuts[unit] += 1
             return True
@@ -107,7 +108,7 @@ class Way:
         """
         if self.drops():
             return ()
-        due, kept, copies = now, 0, 1
+        due, reorder_delay, copies = now, 0, 1
         for rule in self._rules.values():
             fault, random = rule.fault, rule.random
             if fault.family == "packets.bandwidth":
@@ -130,12 +131,12 @@ class Way:
                 elif fault.family == "packets.duplicate":
                     copies += 1
                 else:
-                    kept = max(kept, int(random.uniform(0.5, 1) * fault.delay))
+                    reorder_delay = max(reorder_delay, int(random.uniform(0.5, 1) * fault.delay))
         due = max(due, self._latest)
-        if not kept:
+        if not reorder_delay:
             self._latest = due
         self.faulty = bool(self._rules or self.cuts or due > now)
-        return ((due + kept, frame),) * copies
+        return ((due + reorder_delay, frame),) * copies
 
 
 def resetting(frame: bytes) -> bytes:
@@ -154,7 +155,7 @@ def resetting(frame: bytes) -> bytes:
 
 
 def damaged(frame: bytes, random: Random) -> bytes:
-    """Flip one bit of what IP carries: the frame still arrives, with a wrong checksum."""
+    """Flip one bit of the IP payload. The frame still arrives, but with a wrong checksum."""
     if len(frame) <= DAMAGEABLE:
         return frame
     changed = bytearray(frame)

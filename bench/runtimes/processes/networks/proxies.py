@@ -60,17 +60,17 @@ class ProxiedLink(Link):
             self._open.set()
 
     async def opened(self) -> None:
-        """Wait until nothing cuts it."""
+        """Wait until no partition cuts this link."""
         if self.stops():
             await self._open.wait()
 
     def arrive(self, connection: asyncio.StreamWriter) -> None:
-        """Give a packet its place in the order of the link. `write` must follow."""
+        """Append a packet to the link's arrival order. A call of `write` must follow."""
         self._waiting.append(connection)
         self.valve.count(connection)
 
     async def write(self, connection: asyncio.StreamWriter, chunk: bytes) -> None:
-        """Write a packet when no hold keeps it. At a pace, the oldest packet of all connections passes first."""
+        """Write a packet once it is no longer held. While the link is paced, the oldest packet passes first."""
         valve = self.valve
         while True:
             now = time.monotonic_ns()
@@ -105,11 +105,11 @@ class Mesh:
         return {ends: end.getsockname()[1] for ends, end in self._sockets.items()}
 
     def new_socket(self, name: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
-        """A socket for TCP or for UDP; all nodes are in the same place."""
+        """Create a TCP or UDP socket. All nodes share one network."""
         return new_socket(kind)
 
     def target(self, dst: str, place: SocketAddress) -> None:
-        """Pass connections to this node on to this place from now on."""
+        """Forward future connections for the node `dst` to the endpoint `place`."""
         for ends, link in self._links.items():
             if ends[1] == dst:
                 link.target = place
@@ -127,23 +127,23 @@ class Mesh:
         self._links[src, dst].cut(unit)
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        """Do to what one node sends to the other what the fault says, from now on."""
+        """Start applying the fault to data from `src` to `dst`."""
         draws = stream(self._seed, "packets", str(fault.unit), src, dst)
         self._links[src, dst].disturb(fault, draws)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does to the link."""
+        """End a fault on this link."""
         self._links[src, dst].mend(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
-        """How many packets each unit has affected since this was last asked."""
+        """Return how many packets each fault has affected since the last call."""
         counts: Counter[int] = Counter()
         for link in self._links.values():
             counts.update(link.take_counts())
         return {unit: count for unit, count in counts.items() if count}
 
     async def serve(self) -> None:
-        """Take connections from now on."""
+        """Start accepting connections."""
         for (src, dst), end in self._sockets.items():
             await self._serve(src, dst, end)
 
@@ -162,7 +162,7 @@ def listening(address: str = LOOPBACK) -> socket.socket:
 
 
 async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: SocketAddress | None = None) -> None:
-    """Connect somebody with the node at the end of a link, and carry what both say until one of them ends it."""
+    """Connect an accepted connection to its target, and forward both directions until either side closes."""
     if there.rejects():
         reset(near[1])
         return
@@ -181,7 +181,7 @@ async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: Sock
 
 
 async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
-    """Take what one end says to the other end, when it is due."""
+    """Forward data from `source` to `sink`, applying the link's faults."""
     queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(DEPTH)
     delivery = asyncio.create_task(deliver(queue, sink[1], link))
     with suppress(OSError):
@@ -217,14 +217,14 @@ async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.Strea
 
 
 def reset(writer: asyncio.StreamWriter) -> None:
-    """End a connection at once, and have the other end told (RST)."""
+    """Abort a connection with a TCP reset."""
     with suppress(OSError):
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
     writer.transport.abort()
 
 
 async def run() -> None:
-    """Make the proxies that the bench asks for, and obey it until it has ended."""
+    """Create the requested proxies, and serve commands until the control socket closes."""
     made = opened(Mesh)
     if made is None:
         return

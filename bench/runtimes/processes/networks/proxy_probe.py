@@ -1,4 +1,4 @@
-"""Finds out whether this machine lets Splitbrain redirect the connections of external servers to proxies."""
+"""Probes whether this machine lets Splitbrain redirect the connections of external servers to proxies."""
 
 import socket
 import subprocess

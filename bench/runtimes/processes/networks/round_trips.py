@@ -1,7 +1,7 @@
-"""Finds reads that were answered before the faults on the links let their server hear from a majority.
+"""Finds reads that completed sooner than the link faults allowed their server to hear from a majority.
 
-Such a read was not confirmed by a quorum, even if its value happened to be current. All bounds favour the server:
-links are instant unless a fault slows them, and messages may travel through other servers.
+Such a read was not confirmed by a quorum, even if its value happened to be current. All bounds favour the server: links
+are instant unless a fault slows them, and messages may travel through other servers.
 """
 
 from collections.abc import Mapping, Sequence
@@ -45,9 +45,9 @@ class RoundTrips:
                 obstacle.stop = now
 
     def read(self, operation: int, server: str, invoked: int, answered: int) -> None:
-        """A server has answered a read that needs a quorum."""
-        asked = self._reached(server, invoked)
-        replies = sorted(self._reached(other, time)[server] for other, time in asked.items())
+        """Add a quorum read to `early` if no round trip to a majority fits between its invocation and completion."""
+        request_arrivals = self._reached(server, invoked)
+        replies = sorted(self._reached(other, time)[server] for other, time in request_arrivals.items())
         if replies[len(replies) // 2] > answered:
             self.early.append(operation)
 

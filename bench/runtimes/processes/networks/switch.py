@@ -1,8 +1,8 @@
-"""A network of namespaces, one for each node, and the switch between them, as a process of its own.
+"""A userspace switch between the nodes' network namespaces. It runs as a separate process:
 
     unshare --net python -m splitbrain.bench.runtimes.processes.networks.switch FILE_DESCRIPTOR
 
-This process holds the other ends of the nodes' interfaces. It forwards all frames, and applies faults to them
+The process holds the other ends of the nodes' interfaces. It forwards all frames, and applies faults to them
 (packets.py).
 """
 
@@ -36,7 +36,7 @@ _AT_ONCE: Final = 64
 
 
 class Route(NamedTuple):
-    """What is done to frames, and the port that they leave by."""
+    """One direction between two nodes: its faults, its output port, and its held segments."""
 
     way: Way
     out: socket.socket
@@ -44,10 +44,10 @@ class Route(NamedTuple):
 
 
 class Switch:
-    """The namespaces of these nodes, which it makes, and the ways between them.
+    """Creates the nodes' namespaces, and forwards frames between them.
 
-    Faults draw from `seed`. All frames that it delivers are written to `capture`, the name of a file, if there is one.
-    Raises OSError if the network or the file cannot be made.
+    `seed` seeds the faults. Delivered frames are written to the pcap file `capture`, if any. Raises OSError if the
+    network or the file cannot be created.
     """
 
     def __init__(self, names: Sequence[str], seed: int, capture: str | None) -> None:
@@ -77,7 +77,7 @@ class Switch:
         self._ways[src, dst].cut(unit)
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        """Do to every packet from one node to the other what the fault says, from now on."""
+        """Start applying the fault to packets from `src` to `dst`."""
         route, random = self._links[src, dst], stream(self._seed, "packets", str(fault.unit), src, dst)
         if fault.family == "links.hold":
             route.backlog.hold(fault, random)
@@ -86,12 +86,12 @@ class Switch:
             route.way.disturb(fault, random)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does."""
+        """End a fault on this link."""
         self._ways[src, dst].mend(unit)
         self._links[src, dst].backlog.valve.mend(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
-        """How many packets each unit has affected since this was last asked."""
+        """Return how many packets each fault has affected since the last call."""
         counts: Counter[int] = Counter()
         for route in self._links.values():
             counts.update(route.way.take_counts())
@@ -99,7 +99,7 @@ class Switch:
         return dict(counts)
 
     def forward(self, port: socket.socket) -> None:
-        """Pass on what has come in at a port, and no more than a share at once."""
+        """Forward up to `_AT_ONCE` frames from a port, so that other ports get their turn."""
         routes = self._routes
         for _ in range(_AT_ONCE):
             try:
@@ -115,7 +115,7 @@ class Switch:
                 self._pass(passing, route)
 
     def release(self) -> float | None:
-        """Deliver what is due. Returns in how many seconds the next packet is; None if there is none."""
+        """Deliver the packets that are due. Return the seconds until the next one, or None if none is scheduled."""
         now = time.monotonic_ns()
         for route in tuple(self._held):
             for frame in route.backlog.release(now):
@@ -142,12 +142,12 @@ class Switch:
             self._send(frame, route.out)
             return
         now = time.monotonic_ns()
-        for due, what in route.way.fates(frame, now):
+        for due, outgoing in route.way.fates(frame, now):
             if due <= now:
-                self._send(what, route.out)
+                self._send(outgoing, route.out)
             else:
                 self._sequence += 1
-                heappush(self._late, (due, self._sequence, what, route))
+                heappush(self._late, (due, self._sequence, outgoing, route))
 
     def _send(self, frame: bytes, out: socket.socket) -> None:
         with suppress(OSError):  # where a queue is full packets are lost, as on any network

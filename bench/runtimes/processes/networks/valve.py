@@ -10,7 +10,8 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
 
 PACED: Final = SECOND
-"""How long a link keeps its pace after a hold. Then the rest passes at once, so that a busy link catches up."""
+"""How long a link stays rate-limited (*paced*) after a hold. Then the rest passes at once, so a busy link catches up.
+"""
 
 
 @dataclass
@@ -60,7 +61,7 @@ class Valve:
         )
 
     def admit(self, size: int, now: int) -> int:
-        """How many of `size` bytes pass now. At a pace these are the bytes of two milliseconds, or none."""
+        """Return how many of `size` bytes may pass now. While paced, that is at most two milliseconds' worth."""
         if now >= self._paced_until:
             return size
         if now < self.free:

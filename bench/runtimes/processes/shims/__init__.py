@@ -1,7 +1,7 @@
-"""Shims are preloaded libraries that give other programs wrong clocks and failing disks.
+"""Shims are preloaded libraries that inject clock and disk faults into other programs.
 
-`objection` says why a program cannot be treated in this way at all, `ClockShim` and `DiskShim` give the environment
-variables to start it with, and switch what goes wrong while it runs. `Snapshot` is a power failure for any program.
+`ClockShim` and `DiskShim` provide a program's environment variables, and control the faults while it runs. `objection`
+explains why a program cannot use a shim. `Snapshot` simulates a power failure for any program.
 """
 
 from .clock import ClockShim as ClockShim

@@ -1,14 +1,14 @@
-/* What time it is, for a program that is not ours: LD_PRELOAD this, and say in a file how wrong its clocks are.
+/* An LD_PRELOAD library that skews a program's clocks, as set in a control file (clock.py).
 
-   What a clock shows is the machine's own time, plus `gained`, plus what it gained since `anchor` by running too fast
-   or too slow; the clocks that tell the date also add `offset`. So a change of the rate makes no clock step. Each clock
-   has an anchor of its own, since two that are read one after the other are not read at the same time.
+   A clock shows the real time, plus `gained`, plus its drift since `anchor`. Wall clocks also add `offset`. So
+   changing the rate never steps a clock. Each clock has a separate anchor, because the clocks cannot be read at the
+   same instant.
 
-   Absolute deadlines that a program gives to libc are in the time that it was shown. They are translated to the
-   machine's, or a wait would be too long by all that the clock is wrong. Relative ones are left alone.
+   Absolute deadlines that a program passes to libc are in skewed time. They are converted to real time, or each wait
+   would be off by the skew. Relative timeouts are unchanged.
 
-   Allocators ask for the time before they can allocate (jemalloc does), so nothing on the way to an answer may allocate
-   or look up a symbol: the machine's clocks are read by system calls. */
+   Allocators such as jemalloc read the time before they can allocate. So reading a clock must not allocate or look
+   up a symbol, and the real clocks are read with raw system calls. */
 
 #define _GNU_SOURCE
 #include "kernel.h"
@@ -40,11 +40,11 @@
 enum { REALTIME, MONOTONIC, RAW, BOOTTIME };
 static const clockid_t ids[CLOCKS] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_MONOTONIC_RAW, CLOCK_BOOTTIME};
 
-/* As in clock.py. The state that holds is `states[sequence / 2 % 2]`; the other one is being written while the sequence is
-   odd. */
+/* Must match clock.py. The current state is `states[sequence / 2 % 2]`. While the sequence is odd, the other state
+   is being written. */
 struct control {
     uint64_t sequence;
-    uint64_t answers; /* how often a wrong time was told */
+    uint64_t answers; /* the number of reads that returned a wrong time */
     uint64_t attached; /* how many processes have opened this file */
     struct state {
         int64_t offset;
@@ -54,7 +54,7 @@ struct control {
     } states[2];
 };
 
-/* What a clock shows, by how much that is wrong, and how fast it runs (as `rate` above). */
+/* A clock's real time, its skew, and its drift rate (as `rate` above). */
 struct reading {
     int64_t machine, error, rate;
 };
@@ -102,7 +102,7 @@ static void attach(void) {
 
 __attribute__((constructor)) static void begin(void) { attach(); }
 
-/* Whether to wait while somebody changes the state. One who died in the middle of that is waited for once. */
+/* Return whether to wait for an update in progress. A writer that died in mid-update is waited for only once. */
 static int changing(uint64_t sequence, int tries) {
     static uint64_t dead;
     static const struct timespec shortly = {0, 100000};
@@ -115,8 +115,8 @@ static int changing(uint64_t sequence, int tries) {
     return 1;
 }
 
-/* What there is to know of a clock. Nobody changed the state meanwhile, nor had begun to, since the time at which a
-   change is made must not have been read by an older rule. */
+/* Read a clock under the seqlock. Retry if an update overlaps, because a time after the update must not be computed
+   from the old state. */
 static struct reading look(int clock) {
     struct reading seen;
     for (int tries = 0;; tries++) {
@@ -138,8 +138,8 @@ static struct reading look(int clock) {
     }
 }
 
-/* The position of the clock to read for one that a program asks for, -1 for one that is never wrong (processor time).
-   Coarse clocks are answered by the fine ones, which no change of the rate can put back. */
+/* Return the clock's index in `ids`, or -1 if it is never skewed, such as CPU time. Coarse clocks map to the precise
+   ones, which a rate change cannot move backwards. */
 static int served(clockid_t clock) {
     switch (clock) {
     case CLOCK_REALTIME:
@@ -228,12 +228,12 @@ static struct timespec due(clockid_t clock, const struct timespec *deadline) {
     return parts(at < 0 ? 0 : at);
 }
 
-/* A condition does not tell which clock it goes by, but a deadline does. */
+/* A condition variable does not reveal its clock, so infer the clock from the size of the deadline. */
 static clockid_t clock_of(const struct timespec *deadline) {
     return deadline->tv_sec >= DATES_BEGIN / SECOND ? CLOCK_REALTIME : CLOCK_MONOTONIC;
 }
 
-/* libc's own function. That of conditions is there in two versions, and a plain look-up may give the older one. */
+/* Look up libc's own function. pthread_cond_timedwait has two versions, and dlsym may return the older one. */
 static void *next(void **cache, const char *name, const char *version) {
     void *found = __atomic_load_n(cache, __ATOMIC_ACQUIRE);
     if (!found) {
@@ -245,7 +245,7 @@ static void *next(void **cache, const char *name, const char *version) {
     return found;
 }
 
-/* Since when timers are called by addresses: before that by numbers. */
+/* The symbol version from which timer_t is a pointer instead of an integer. */
 #ifdef __x86_64__
 #define TIMERS "GLIBC_2.3.3"
 #else
@@ -291,7 +291,7 @@ int pthread_rwlock_timedwrlock(pthread_rwlock_t *restrict lock, const struct tim
     return real(lock, &at);
 }
 
-/* C's own threads wait inside of libc, not by the functions above. */
+/* C11 threads wait inside libc, bypassing the functions above. */
 
 int cnd_timedwait(cnd_t *restrict condition, mtx_t *restrict mutex, const struct timespec *restrict deadline) {
     NEXT(cnd_timedwait, NULL)
@@ -319,11 +319,11 @@ int timerfd_settime(int file, int flags, const struct itimerspec *value, struct 
     return real(file, flags, &at, old);
 }
 
-/* A timer may go by the time of a processor, which is never wrong. Those that do are known, up to so many at once. */
+/* Timers on unskewed clocks, such as CPU time, keep their deadlines. Up to APART of them are tracked at once. */
 #define APART 64
 static timer_t apart[APART];
 
-/* Put `to` where `from` is; whether that was anywhere. */
+/* Replace `from` with `to` in `apart`, and return whether it was found. */
 static int changed(timer_t from, timer_t to) {
     for (int at = 0; at < APART; at++) {
         timer_t there = from;
@@ -333,7 +333,7 @@ static int changed(timer_t from, timer_t to) {
     return 0;
 }
 
-/* A timer as it is remembered: the first one that there is has the name 0. */
+/* A timer's entry in `apart`. It is offset by 1, because 0 is a valid timer but marks a free slot. */
 static timer_t name(timer_t timer) { return (timer_t)((uintptr_t)timer + 1); }
 
 int timer_create(clockid_t clock, struct sigevent *restrict event, timer_t *restrict timer) {
@@ -399,9 +399,9 @@ int sem_clockwait(sem_t *restrict semaphore, clockid_t clock, const struct times
 
 #if STANDS_IN
 
-/* Some ask the kernel themselves, but by libc's `syscall`: Rust's standard library does, to wait. */
+/* Some programs make system calls through libc's `syscall`, as Rust's standard library does for waits. */
 
-/* The clock that a futex's deadline is of; -1 if it has none, or waits for a time that begins now. */
+/* Return the clock of a futex operation's deadline, or -1 if it has no absolute deadline. */
 static clockid_t clock_of_futex(long operation) {
     switch (operation & FUTEX_CMD_MASK) {
     case FUTEX_LOCK_PI:

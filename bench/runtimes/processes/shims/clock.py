@@ -21,14 +21,14 @@ _OFFSET, _RATE, _GAINED, _ANCHOR, _STATE = 0, 1, 2, 6, 10
 
 
 class ClockShim:
-    """The clocks of the processes that are started with its `environment`, and of their children.
+    """Controls the clocks of the processes that are started with its `environment`, and of their children.
 
-    Those that tell the date (CLOCK_REALTIME, gettimeofday, time) step and drift; monotonic ones drift with them, and
-    never step. Deadlines given to libc follow the clocks; durations, such as those of nanosleep, poll and epoll, are
-    the machine's. Programs that do not ask libc for the time are not deceived: see `objection`.
+    Wall clocks (CLOCK_REALTIME, gettimeofday, time) can step and drift. Monotonic clocks drift with them, but never
+    step. Absolute deadlines passed to libc follow the skewed clocks; durations, as in nanosleep, poll and epoll, do
+    not. Programs that bypass libc are unaffected: see `objection`.
 
-    `control` is the file by which it is done, in a directory that the processes can reach, into which the library is
-    compiled. Raises UsageError if it cannot be.
+    `control` is the path of the control file, in a directory that the processes can access. The library is compiled
+    into that directory. Raises UsageError if compiling fails.
     """
 
     def __init__(self, control: Path) -> None:
@@ -40,69 +40,69 @@ class ClockShim:
         return preloading(self._library, VARIABLE, self._page.path)
 
     def set(self, offset: int, rate: float = 1.0) -> None:
-        """From now on dates are wrong by `offset` (nanoseconds), and clocks run `rate` times as fast as the machine's.
+        """Offset the wall clock by `offset` nanoseconds, and run all clocks at `rate` times the real speed.
 
-        What a clock gained by running fast or slow, it keeps. Raises UsageError for a rate out of bounds.
+        Drift that has already accumulated is kept. Raises UsageError if the rate is out of bounds.
         """
         if not SLOWEST <= rate <= FASTEST:
             raise UsageError(f"clock shim: a clock cannot run {rate:g} times as fast; use {SLOWEST:g} to {FASTEST:g}")
         self._change(offset, round((rate - 1) * PER_BILLION))
 
     def drift(self, gain: int) -> None:
-        """From now on clocks run faster than the machine's, by parts per billion. Dates stay as far off as they are."""
+        """Make the clocks run fast by `gain` parts per billion, without changing the offset."""
         self.set(self.offset, 1 + gain / PER_BILLION)
 
     def jump(self, step: int) -> None:
-        """Dates step (nanoseconds). Clocks go on running as they did."""
+        """Step the wall clock by `step` nanoseconds, without changing the rate."""
         self._change(self.offset + step, self._page.words[self._state + _RATE])
 
     def _change(self, offset: int, rate: int) -> None:
         words, old = self._page.words, self._state
         new = _STATES if old != _STATES else _STATES + _STATE
-        words[_SEQUENCE] += 1  # who reads a clock from here on waits for the new state
-        for at, clock in enumerate(_CLOCKS):
+        words[_SEQUENCE] += 1  # From here on, readers wait for the new state.
+        for index, clock in enumerate(_CLOCKS):
             now = time.clock_gettime_ns(clock)
-            words[new + _GAINED + at] = words[old + _GAINED + at] + _part(
-                now - words[old + _ANCHOR + at], words[old + _RATE]
+            words[new + _GAINED + index] = words[old + _GAINED + index] + _part(
+                now - words[old + _ANCHOR + index], words[old + _RATE]
             )
-            words[new + _ANCHOR + at] = now
+            words[new + _ANCHOR + index] = now
         words[new + _OFFSET] = offset
         words[new + _RATE] = rate
         words[_SEQUENCE] += 1
 
     @property
     def offset(self) -> int:
-        """How far dates were last set off (nanoseconds)."""
+        """The wall clock's offset in nanoseconds, excluding drift."""
         return self._page.words[self._state + _OFFSET]
 
     @property
     def gained(self) -> int:
-        """By how much monotonic clocks are ahead at present, since they ran fast or slow (nanoseconds)."""
+        """The accumulated drift of the monotonic clock, in nanoseconds."""
         words, state = self._page.words, self._state
         elapsed = time.monotonic_ns() - words[state + _ANCHOR + _MONOTONIC]
         return words[state + _GAINED + _MONOTONIC] + _part(elapsed, words[state + _RATE])
 
     @property
     def count(self) -> int:
-        """How often a process was told a wrong time."""
+        """The number of clock reads that returned a wrong time."""
         return self._page.words[_ANSWERS]
 
     @property
     def attached(self) -> int:
-        """How many programs have begun under it so far; while this is 0, it cannot have an effect."""
+        """The number of programs that have loaded the shim. While it is 0, the shim has no effect."""
         return self._page.words[_ATTACHED]
 
     @property
     def _state(self) -> int:
-        """Where the state that holds begins."""
+        """The index of the current state's first word."""
         return _STATES + self._page.words[_SEQUENCE] // 2 % 2 * _STATE
 
     def close(self) -> None:
-        """Let go of the control file. Clocks stay as they are."""
+        """Unmap the control file. The clock settings stay in effect."""
         self._page.close()
 
 
 def _part(elapsed: int, rate: int) -> int:
-    """What a clock gained, cut off as in C so that none steps."""
+    """Return the drift over `elapsed`. It is truncated toward zero as in C, so that no clock steps."""
     gained = abs(elapsed * rate) // PER_BILLION
     return gained if rate >= 0 else -gained

@@ -1,7 +1,7 @@
-/* A disk that fails, for a program that is not ours: LD_PRELOAD this, and say in a file what goes wrong.
+/* An LD_PRELOAD library that makes a program's file I/O fail, as set in a control file (disk.py).
 
-   Only what libc is asked to do to regular files below one directory fails. What libc does for itself (the buffers of
-   stdio), writes to mapped memory and io_uring do not pass through here. */
+   It affects only libc calls on regular files below one directory. libc's internal writes (stdio buffers), writes to
+   mapped memory and io_uring bypass it. */
 
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -23,10 +23,10 @@
 enum { WELL, FAILS, LIES, FULL, SHORT };
 
 struct control {
-    uint32_t syncs, writes; /* what happens to them: one of the above */
-    uint64_t syncs_often, writes_often; /* to how many of them, of 2^32 */
+    uint32_t syncs, writes; /* the fault for each: a value of the enum above */
+    uint64_t syncs_often, writes_often; /* probabilities, scaled by 2^32 */
     uint64_t seed;
-    uint64_t asked; /* how many calls were about to fail, which numbers them */
+    uint64_t asked; /* the number of calls that were eligible to fail */
     uint64_t attached; /* how many processes have opened this file */
     uint64_t syncs_failed, syncs_lied, writes_failed, writes_full, writes_short;
     char below[4096]; /* the directory, ending with a slash */
@@ -101,7 +101,7 @@ static int is_below(int file) {
     return size >= (ssize_t)wanted && !memcmp(path, control->below, wanted);
 }
 
-/* What happens to this call, of the kind that `what` says. */
+/* Return the fault to apply to this call: `*what`, or WELL for none. */
 static unsigned fate(const uint32_t *what, const uint64_t *often, int file) {
     unsigned now = __atomic_load_n(what, __ATOMIC_ACQUIRE);
     return now != WELL && is_below(file) && drawn(__atomic_load_n(often, __ATOMIC_RELAXED)) ? now : WELL;
@@ -125,7 +125,7 @@ static int sync_fails(int file, int *result) {
     }
 }
 
-/* Whether a write fails; `*size` becomes less if it is to be a short one, which one of a single byte cannot be. */
+/* Return whether a write fails. For a short write, halve `*size` unless it is a single byte. */
 static int write_fails(int file, size_t *size) {
     if (!control)
         return 0;
@@ -163,7 +163,7 @@ ssize_t pwrite(int file, const void *from, size_t size, off_t at) {
 
 ssize_t pwrite64(int file, const void *from, size_t size, off_t at) { return pwrite(file, from, size, at); }
 
-/* What a short write of several pieces writes: the first that is not empty, or half of it if it is the only one. */
+/* The data of a short vectored write: the first nonempty buffer, or half of it if it is the only one. */
 static struct iovec first_of(const struct iovec *pieces, int many, size_t all) {
     struct iovec first = {NULL, 0};
     for (int at = 0; at < many && !first.iov_len; at++)
@@ -191,7 +191,7 @@ ssize_t writev(int file, const struct iovec *pieces, int many) {
     return real_writev ? real_writev(file, pieces, many) : syscall(SYS_writev, file, pieces, many);
 }
 
-/* An offset of -1 means where the file is at present. */
+/* An offset of -1 means the current file position. */
 ssize_t pwritev2(int file, const struct iovec *pieces, int many, off_t at, int flags) {
     size_t all = sum_of(pieces, many), size = all;
     if (write_fails(file, &size))
@@ -241,7 +241,7 @@ int fdatasync(int file) {
     return real_fdatasync ? real_fdatasync(file) : (int)syscall(SYS_fdatasync, file);
 }
 
-/* To reserve space writes nothing, but finds a disk full. */
+/* Reserving space writes nothing, so only a full disk makes it fail. */
 static int no_space(int file) {
     if (!control || fate(&control->writes, &control->writes_often, file) != FULL)
         return 0;

@@ -26,7 +26,7 @@ _ALWAYS: Final = 1 << 32
 
 @dataclass(frozen=True)
 class DiskCounts:
-    """How often what happened: syncs that failed or did nothing, writes that failed, found no space or were short."""
+    """The number of injected disk faults of each kind."""
 
     syncs_failed: int
     syncs_lied: int
@@ -44,10 +44,10 @@ class FailingDisk(Protocol):
 
 
 class DiskShim:
-    """The disk below a directory, for the processes that are started with its `environment`, and their children.
+    """Injects faults into file I/O under `below`, for processes started with its `environment` and their children.
 
-    `control` is the file by which it is done, in a directory that the processes can reach, into which the library is
-    compiled. Which calls fail, if not all do, is drawn from the seed. Raises UsageError if it cannot be compiled.
+    `control` is the path of the control file, in a directory that the processes can access. The library is compiled
+    into that directory. `seed` selects the failing calls if the rate is below 1. Raises UsageError if compiling fails.
     """
 
     def __init__(self, control: Path, below: Path, seed: int = 0) -> None:
@@ -64,10 +64,10 @@ class DiskShim:
         return preloading(self._library, VARIABLE, self._page.path)
 
     def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
-        """From now on `rate` of the syncs (fsync, fdatasync) and writes go wrong in this way.
+        """Apply these faults to the fraction `rate` of syncs (fsync, fdatasync) and writes.
 
-        A sync that fails is EIO, one that lies does nothing; a write that fails is EIO, on a full disk it is ENOSPC,
-        and a short one writes half. Raises UsageError for a rate that is no share.
+        For syncs, "fail" returns EIO and "lie" succeeds without syncing. For writes, "fail" returns EIO, "full" returns
+        ENOSPC, and "short" writes only part of the data, normally half. Raises UsageError unless 0 < rate <= 1.
         """
         if not 0 < rate <= 1:
             raise UsageError(f"disk shim: the rate must be above 0 and at most 1, not {rate:g}")
@@ -76,7 +76,7 @@ class DiskShim:
 
     @property
     def done(self) -> DiskCounts:
-        """What it did so far."""
+        """The faults injected so far, by kind."""
         return DiskCounts(*self._page.words[_COUNTS:_BELOW])
 
     @property
@@ -86,9 +86,9 @@ class DiskShim:
 
     @property
     def attached(self) -> int:
-        """How many programs have begun under it so far; while this is 0, it cannot have an effect."""
+        """The number of programs that have loaded the shim. While it is 0, the shim has no effect."""
         return self._page.words[_ATTACHED]
 
     def close(self) -> None:
-        """Let go of the control file. The disk stays as it is."""
+        """Unmap the control file. The fault settings stay in effect."""
         self._page.close()

@@ -1,6 +1,6 @@
-"""Answers the system calls that seccomp.py intercepts: it stalls syncs, and leads connections to proxies.
+"""Handles the system calls that seccomp.py intercepts: stalls syncs, and redirects connections to proxies.
 
-The kernel does the intercepting, so it works for static programs and Go programs, and needs no privileges.
+The kernel intercepts the calls, so this works for static and Go programs, and needs no privileges.
 """
 
 import ctypes
@@ -33,10 +33,10 @@ _MAPPED: Final = bytes(10) + b"\xff\xff"
 
 
 class Interceptor:
-    """Intercepts calls of the programs whose command begins with `prefix`, and of their children.
+    """Intercepts the calls of programs whose command begins with `prefix`, and of their children.
 
-    `control` is the path of a socket that it makes. With `syncs`, no sync returns while `stalled` is set. `route` gives
-    the place to connect to instead of the one that a program names. Raises UsageError on an unknown architecture.
+    It creates a socket at `control`. With `syncs`, a sync that begins while `stalled` is set never returns. `route`
+    maps a requested endpoint to the actual one. Raises UsageError on an unsupported architecture.
     """
 
     def __init__(self, control: Path, *, syncs: bool = False, route: Callable[[Place], Place] | None = None) -> None:
@@ -57,7 +57,7 @@ class Interceptor:
         self._thread.start()
 
     def close(self) -> None:
-        """Stop answering. The programs must have ended."""
+        """Stop handling calls. The programs must have exited."""
         if self._thread.is_alive():
             self._door.shutdown(socket.SHUT_RDWR)
             self._thread.join()
@@ -99,7 +99,7 @@ class Interceptor:
         fcntl.ioctl(listener, _SEND, struct.pack("=QqiI", identity, 0, -(error or 0), _CONTINUE * (error is None)))
 
     def _redirect(self, thread: int, descriptor: int, pointer: int, length: int) -> int | None:
-        """Connect the caller's socket to the proxy. Returns the errno, or None if the call goes on as it was made."""
+        """Connect the caller's socket to the proxy. Return the errno, or None to let the original call proceed."""
         assert self._route is not None
         with ExitStack() as stack:
             memory = stack.enter_context(Path(f"/proc/{thread}/mem").open("rb", buffering=0))
@@ -108,9 +108,9 @@ class Interceptor:
             if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _MAPPED):
                 return None
             host = slice(4, 8) if family == socket.AF_INET else slice(20, 24)
-            named = socket.inet_ntoa(address[host]), int.from_bytes(address[2:4])
-            place = self._route(named)
-            if place == named:
+            requested = socket.inet_ntoa(address[host]), int.from_bytes(address[2:4])
+            target = self._route(requested)
+            if target == requested:
                 return None
             process = pidfd_open(int(Path(f"/proc/{thread}/status").read_text().split("Tgid:")[1].split()[0]))
             stack.callback(os.close, process)
@@ -119,6 +119,6 @@ class Interceptor:
                 return ctypes.get_errno()
             if stack.enter_context(socket.socket(fileno=copy)).type != socket.SOCK_STREAM:
                 return None
-            address[host], address[2:4] = socket.inet_aton(place[0]), place[1].to_bytes(2)
+            address[host], address[2:4] = socket.inet_aton(target[0]), target[1].to_bytes(2)
             error = ctypes.get_errno() if self._libc.connect(copy, bytes(address), len(address)) else 0
             return 0 if error == errno.EISCONN else error  # a signal made the program repeat its call

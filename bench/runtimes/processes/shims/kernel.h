@@ -1,4 +1,4 @@
-/* System calls as such. A library that stands in for libc's `syscall` cannot call that itself. */
+/* Raw system calls. A library that overrides libc's `syscall` cannot call that function itself. */
 
 #include <errno.h>
 
@@ -45,7 +45,7 @@ static long kernel(long number, long a, long b, long c, long d, long e, long f) 
 
 #endif
 
-/* As libc says it: -1 and `errno` after an error. */
+/* Convert a raw result to libc's convention: -1 with `errno` on an error. */
 static long answer(long result) {
     if (result >= 0 || result < -4095)
         return result;

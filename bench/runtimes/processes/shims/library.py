@@ -14,13 +14,13 @@ from splitbrain.errors import UsageError
 COMPILERS: Final = ("cc", "gcc", "clang")
 OPTIONS: Final = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")
 APART: Final = " :"
-"""What separates libraries for the dynamic loader, so that no path of one may contain it."""
+"""The separators in LD_PRELOAD, which a library's path must not contain."""
 
 
 def library(name: str, directory: Path) -> Path:
-    """The library that `name`.c beside this module makes, compiled into the directory unless it is there already.
+    """Compile `name`.c from this package into the directory, unless already done, and return the library's path.
 
-    Raises UsageError if there is no compiler, if it fails, and for a directory that the dynamic loader cannot be told.
+    Raises UsageError if the compiler is missing or fails, or if the directory's path cannot be used in LD_PRELOAD.
     """
     directory = directory.resolve()
     if any(each in str(directory) for each in APART):

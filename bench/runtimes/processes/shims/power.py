@@ -14,7 +14,7 @@ from .snapshot import Snapshot
 
 
 class Outage:
-    """Stops the disk below `directory`. The program must be paused while this is made."""
+    """Freezes the durable state of `directory`. The program must be paused while this object is created."""
 
     def __init__(self, directory: Path, interceptor: Interceptor) -> None:
         self._interceptor = interceptor

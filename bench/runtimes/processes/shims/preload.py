@@ -1,4 +1,4 @@
-"""Finds out whether a preloaded library (LD_PRELOAD) has an effect on a program."""
+"""Determines whether a preloaded library (LD_PRELOAD) can affect a program."""
 
 import os
 import shutil
@@ -18,10 +18,10 @@ _ORDER: Final = {1: "<", 2: ">"}
 
 
 def objection(program: str) -> str:
-    """Why a program, a path or a name on the PATH, cannot be deceived by a preloaded library, "" if it can.
+    """Return why a preloaded library cannot affect a program (a path, or a name on the PATH), or "" if it can.
 
-    For a script this is about its interpreter; what a script starts in turn is not known, so look at how many programs
-    have attached to a shim. Raises UsageError if there is no such program, or it cannot be read.
+    For a script, only its interpreter is examined. To see whether the programs that it starts load a shim, check the
+    shim's `attached`. Raises UsageError if the program is missing or unreadable.
     """
     for _ in range(_MOST):
         path = shutil.which(program)
@@ -39,7 +39,7 @@ def objection(program: str) -> str:
 
 
 def together(*environments: Mapping[str, str]) -> dict[str, str]:
-    """The variables of several shims for one program; whatever this process is told to load first comes after."""
+    """Merge the environments of several shims. This process's own LD_PRELOAD libraries come last."""
     merged = {name: value for each in environments for name, value in each.items()}
     libraries = [each["LD_PRELOAD"] for each in (*environments, os.environ) if each.get("LD_PRELOAD")]
     return {**merged, "LD_PRELOAD": ":".join(libraries)} if libraries else merged
@@ -85,7 +85,7 @@ def _identity(file: BinaryIO) -> tuple[int, int, int] | None:
 
 
 def _loader(file: BinaryIO) -> bytes:
-    """The program that loads the libraries, b"" if none does. Words are of 64 bits: the shims are for nothing else."""
+    """Return the path of the dynamic loader, or b"" if there is none. Like the shims, this supports only 64-bit ELF."""
     for entry in _table(file, 32, 54):
         kind, _, offset, _, _, size = struct.unpack_from("=IIQQQQ", entry)
         if kind == _INTERPRETER:
@@ -108,7 +108,7 @@ def _sections(file: BinaryIO) -> Iterator[bytes]:
 
 
 def _table(file: BinaryIO, where: int, shape: int) -> list[bytes]:
-    """The entries of a table whose place is told at `where`, and the size and number of whose entries at `shape`."""
+    """Return an ELF table's entries. The header has its offset at `where`, and its entry size and count at `shape`."""
     file.seek(where)
     (offset,) = struct.unpack("=Q", file.read(8))
     file.seek(shape)

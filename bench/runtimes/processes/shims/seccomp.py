@@ -1,9 +1,9 @@
-"""Starts a program whose syncs or connects wait for the bench's answer (seccomp_unotify(2), Linux 5.6).
+"""Starts a program whose sync or connect calls are intercepted by Splitbrain (seccomp_unotify(2), Linux 5.6).
 
     python seccomp.py SOCKET KIND[,KIND] COMMAND...
 
-The listener of the filter is sent to SOCKET. This file runs as a script before each start of a server, so it imports
-only the standard library.
+The filter's listener is sent to SOCKET. This file runs as a script before each start of a server, so it imports only
+the standard library.
 """
 
 import ctypes
@@ -64,7 +64,7 @@ def program(machine: Machine, kinds: Collection[str]) -> bytes:
 
 
 def install(path: str, kinds: str) -> None:
-    """Install the filter in this thread and those that it starts, and hand its listener over. Raises OSError."""
+    """Install the filter in this thread and its future children, and send the listener to `path`. Raises OSError."""
     machine = MACHINES[os.uname().machine]
     code = program(machine, kinds.split(","))
     buffer = ctypes.create_string_buffer(code)
@@ -87,7 +87,7 @@ def main(path: str, kinds: str, *command: str) -> None:
         install(path, kinds)
     except OSError as error:
         sys.exit(error.strerror)
-    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python, and the command would inherit that
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and the command would inherit that.
         signal.signal(ignored, signal.SIG_DFL)
     os.execvp(command[0], command)
 

@@ -9,14 +9,14 @@ WORD: Final = 8
 
 
 class Page:
-    """A new file of so many bytes, all zero, which every user may change: programs under test may run as another.
+    """A new zero-filled file, mapped into memory. Any user may write it, because a server may run as another user.
 
-    `words` are its signed 64-bit numbers, each read and written as a whole. Raises OSError.
+    `words` views it as signed 64-bit integers, each read and written as a whole. Raises OSError.
     """
 
     def __init__(self, path: Path, size: int) -> None:
         self.path = path.resolve()
-        self.path.unlink(missing_ok=True)  # whoever has an older one in memory keeps it
+        self.path.unlink(missing_ok=True)  # Processes that have mapped an older file keep it.
         file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666)
         try:
             os.fchmod(file, 0o666)
@@ -27,6 +27,6 @@ class Page:
         self.words = memoryview(self.memory).cast("q")
 
     def close(self) -> None:
-        """Forget the file, which stays as it is. Nothing happens the second time."""
+        """Unmap the file without deleting it. A second call has no effect."""
         self.words.release()
         self.memory.close()

@@ -6,11 +6,10 @@ from pathlib import Path
 
 
 class Snapshot:
-    """What is below a directory now, copied to another that does not exist yet.
+    """Copies `directory` to the new directory `copy`, so that it can be restored later.
 
-    Until it is restored, all syncs lie: the program is told that its data is safe, and is to lose it with the power.
-    That needs no shim, so it is for Go programs as well. Whoever takes it has the program stand still (SIGSTOP), or
-    files may be copied in the middle of a change.
+    Restoring discards all later writes, even synced ones, as if the disk had ignored the syncs. This needs no shim, so
+    it also works for Go programs. Stop the program (SIGSTOP) first, or files may be copied in the middle of a change.
     """
 
     def __init__(self, directory: Path, copy: Path) -> None:
@@ -19,14 +18,14 @@ class Snapshot:
         _copy(directory, copy)
 
     def changed(self) -> list[str]:
-        """The paths of the files that are not what they were."""
+        """Return the paths of the files that were added, removed or modified since the snapshot."""
         before, after = _states(self._copy), _states(self._directory)
         return sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
 
     def restore(self) -> int:
-        """Put everything back, and return how many files are not what they were. Nothing may have them open.
+        """Restore the directory, and return the number of changed files. No process may have its files open.
 
-        The snapshot stays, to be restored again.
+        The snapshot is kept, and can be restored again.
         """
         changed = len(self.changed())
         for entry in self._directory.iterdir():
@@ -58,6 +57,6 @@ def _neither(directory: str, names: list[str]) -> list[str]:
 
 
 def _states(directory: Path) -> dict[str, tuple[int, int]]:
-    """Of every file its size and the time of its last change, which a copy has as well."""
+    """Return each file's size and modification time, both of which `_copy` preserves."""
     files = [path for path in directory.rglob("*") if path.is_file() and not path.is_symlink()]
     return {str(path.relative_to(directory)): (path.stat().st_size, path.stat().st_mtime_ns) for path in files}
