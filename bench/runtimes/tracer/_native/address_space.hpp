@@ -1,5 +1,5 @@
-// Prepares the memory of a program that has just been loaded. It gets the vDSO, and addresses that the seed decides.
-// The kernel's own random addresses are off, but nodes must differ in them: Lua, for one, seeds its generator from one.
+// Prepares a newly loaded program's memory: attaches the vDSO, and shifts addresses by seeded offsets. The kernel's
+// address randomization is off, but nodes must still differ: Lua, for example, seeds its generator from an address.
 #pragma once
 #include <sys/mman.h>
 
@@ -8,7 +8,7 @@
 
 namespace tracer {
 
-// The call is made by an instruction that is put at the program's entry for a moment.
+// Map the vDSO, using a `syscall` instruction temporarily placed at the program's entry point.
 inline void attach_vdso(Thread& thread) {
     constexpr Word syscall_instruction = 0x050f;
     Word entry = thread.registers.rip, code = load<Word>(thread, entry);
@@ -22,7 +22,7 @@ inline void attach_vdso(Thread& thread) {
 // A multiple of 16 below `limit`.
 inline Word draw_offset(Thread& thread, Word limit) { return thread.node().entropy.next() % limit & ~Word{15}; }
 
-// The heap begins after a gap, and libraries and other mappings lie below one.
+// Insert random gaps before the heap, and above the libraries and other mappings.
 inline void shift_heap_and_mappings(Thread& thread) {
     constexpr Word widest_heap_gap = Word{32} << 20, widest_mapping_gap = Word{1} << 30;
     constexpr Word flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
@@ -32,8 +32,8 @@ inline void shift_heap_and_mappings(Thread& thread) {
     inject(thread, vdso_call_address(), SYS_mmap, {0, gap, PROT_NONE, flags, Word(-1), 0});
 }
 
-// The stack begins with the number of arguments, the arguments, the environment and the auxiliary vector. The last
-// names the vDSO, and has 16 random bytes. Returns all these words, as the program is to see them.
+// Return the initial stack words (argc, argv, envp and the auxiliary vector), with our vDSO's address substituted. Also
+// overwrite the 16 AT_RANDOM bytes with seeded ones.
 inline std::vector<Word> start_of_stack(Thread& thread) {
     std::vector<Word> words;
     auto take = [&] {
@@ -49,8 +49,8 @@ inline std::vector<Word> start_of_stack(Thread& thread) {
     return words;
 }
 
-// The kernel has mapped 128 kB below the texts of the arguments and the environment. Counting from the last multiple
-// of 64 kB makes the stack's address the same for environments of different sizes.
+// The kernel maps 128 kB below the argument and environment strings. Rounding down to a multiple of 64 kB gives the
+// same stack address for environments of different sizes.
 inline void shift_stack(Thread& thread) {
     constexpr Word step = 64 << 10;
     std::vector<Word> words = start_of_stack(thread);
@@ -60,7 +60,7 @@ inline void shift_stack(Thread& thread) {
     set_registers(thread, thread.registers);
 }
 
-// Lets the instruction cpuid raise SIGSEGV (calls/cpuid.hpp). A processor that cannot do this refuses.
+// Make `cpuid` raise SIGSEGV (calls/cpuid.hpp). The call fails harmlessly on processors without this feature.
 inline void trap_cpuid(Thread& thread) {
     constexpr Word set_cpuid = 0x1012;
     inject(thread, vdso_call_address(), SYS_arch_prctl, {set_cpuid, 0});

@@ -1,5 +1,4 @@
-// Writes down the calls of all nodes, and the files that they read. ../call_log.py reads both files.
-// It only looks, so a run is the same with and without it.
+// Logs all nodes' system calls and input files for ../call_log.py. Logging does not affect the run.
 #pragma once
 #include "tracee.hpp"
 
@@ -14,7 +13,7 @@ inline uint32_t hash_of(std::string_view bytes) {
 
 class CallLog {
 public:
-    // In the working directory.
+    // Create the log files in the working directory.
     void open() {
         constexpr int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC;
         calls_ = Descriptor(::open(".calls", flags, 0600));
@@ -46,7 +45,7 @@ private:
     static constexpr size_t batch = 4096, most_calls = 5'000'000;
 
     struct __attribute__((packed)) Entry {
-        Time step;  // from the entry before; such differences compress well
+        Time step;  // the time since the previous entry; deltas compress well
         uint32_t data;
         uint16_t node, call;
         pid_t thread;
@@ -66,8 +65,7 @@ private:
 
 inline CallLog call_log;
 
-// A hash of the first bytes that a call writes; 0 for other calls. Lines for the log are left out, because they may
-// have paths of this machine.
+// Hash the first bytes that a call writes; 0 for other calls. Log output is skipped, because it may contain host paths.
 inline uint32_t hash_of_written(const Thread& thread) {
     constexpr size_t most = 4096;
     Word call = thread.call(), descriptor = thread.argument(0);
@@ -85,7 +83,7 @@ inline uint32_t hash_of_written(const Thread& thread) {
     }
 }
 
-// Calls that take no time are left out, because equal runs differ in them: they follow the search paths.
+// Calls that take no time are skipped: they depend on search paths, and so differ between otherwise identical runs.
 inline void log_call(const Thread& thread, Time takes) {
     if (takes && !call_log.is_full()) call_log.add_call(thread, hash_of_written(thread));
 }

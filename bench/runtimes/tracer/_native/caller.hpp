@@ -1,5 +1,5 @@
-// The programs and the home of the user who runs the bench, under names that are the same for all users.
-// ../environment.py puts these names into PATH and HOME.
+// Exposes the calling user's programs and home directory at paths that are the same for all users. ../environment.py
+// puts these paths into PATH and HOME.
 #pragma once
 #include <dirent.h>
 
@@ -24,7 +24,7 @@ inline bool is_system_folder(const std::string& folder) {
     return all.count(folder);
 }
 
-// Links to the programs of a folder, except to those that the system's folders before it in PATH have too.
+// Link a folder's programs, unless a system folder earlier in PATH shadows them.
 inline void link_programs(const std::string& folder, const std::vector<std::string>& system_folders) {
     const std::string links = isolation->real_path(no_host, caller_programs);
     std::unique_ptr<DIR, int (*)(DIR*)> listing(opendir(folder.c_str()), closedir);
@@ -32,7 +32,7 @@ inline void link_programs(const std::string& folder, const std::vector<std::stri
         std::string name = entry->d_name;
         auto has_it = [&](const std::string& earlier) { return access((earlier + "/" + name).c_str(), X_OK) == 0; };
         if (entry->d_type == DT_DIR || std::any_of(system_folders.begin(), system_folders.end(), has_it)) continue;
-        std::ignore = symlink((folder + "/" + name).c_str(), (links + name).c_str());  // the first one stays
+        std::ignore = symlink((folder + "/" + name).c_str(), (links + name).c_str());  // the first link wins
     }
 }
 
@@ -50,8 +50,8 @@ inline void link_caller() {
         is_system_folder(folder) ? system_folders.push_back(folder) : link_programs(folder, system_folders);
 }
 
-// If execve names one of the links, it gets the program's real path instead, also as the first argument. Scripts and
-// Python's virtual environments find their other files by that path.
+// If execve names one of these links, substitute the real path, also in argv[0]. Scripts and Python virtual
+// environments locate their other files through that path.
 inline void follow_caller_link(Thread& thread) {
     std::string real_link = thread.call() == SYS_execve ? load_text(thread, thread.argument(0), PATH_MAX) : "";
     std::string link = isolation->virtual_path(real_link);

@@ -21,20 +21,20 @@ struct SignalAction {
     Word handler, flags, restorer, mask;
 };
 
-// The code in vdso.hpp knows the offsets of the first seven fields.
+// A "look" is a clock read. The assembly code in vdso.hpp depends on the offsets of the first seven fields.
 struct Page {
-    Time now;                   // the time of the node that runs
-    int64_t looks_left;         // a thread yields after so many more looks at the clock
-    Time look_takes;            // the time that passes at each look
-    Time look_in_loop;          // the same after 16 looks without a call
-    int64_t looks;              // counts these
-    Word depth;                 // the stack pointer at the latest look
+    Time now;                   // the running node's time
+    int64_t looks_left;         // clock reads until the thread yields
+    Time look_takes;            // the duration of a clock read
+    Time look_in_loop;          // the duration after 16 reads without a system call
+    int64_t looks;              // reads since the last system call
+    Word depth;                 // the stack pointer at the latest read
     Time origins[clock_count];  // the value of each clock at time 0
-    int64_t locks_left;         // a thread yields after so many more (spinning/counters.hpp)
+    int64_t locks_left;         // lock calls until the thread yields (spinning/counters.hpp)
     timespec no_time;           // zeros, for calls that must not wait
-    Word signals;               // an argument of a call that the tracer has a thread make
+    Word signals;               // an argument for injected calls
     SignalAction action;        // the same
-    char path[64];              // the file that a call opens in place of the one that it names
+    char path[64];              // a substitute path for a call
 };
 
 inline Page* page;
@@ -49,7 +49,7 @@ inline bool is_wall_clock(clockid_t clock) {
            clock == CLOCK_TAI;
 }
 
-// Other numbers than those of the table are clocks of processor time.
+// Clock ids outside the table are CPU-time clocks.
 inline Time origin(clockid_t clock) {
     return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
 }
@@ -62,13 +62,13 @@ inline void set_clocks(Time time, Time wall_origin) {
         page->origins[clock] = is_wall_clock(clock) ? wall_origin : uptime;
 }
 
-// Lets the clocks of processor time go on from these values.
+// Resume the CPU-time clocks from these values.
 inline void set_processor_clocks(Time of_process, Time of_thread) {
     page->origins[CLOCK_PROCESS_CPUTIME_ID] = of_process - now();
     page->origins[CLOCK_THREAD_CPUTIME_ID] = of_thread - now();
 }
 
-// A moment in a node's time. One that was given by the wall clock moves when that clock jumps.
+// A point in node time. A deadline set on the wall clock moves when that clock jumps.
 struct Deadline {
     Time time = never;
     bool by_wall_clock = false;

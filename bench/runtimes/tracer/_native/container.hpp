@@ -16,10 +16,10 @@ struct Container {
     std::vector<Mount> mounts;  // a later one may cover a part of an earlier one
 };
 
-// The container in which the tracer is at present, if any (host.hpp).
+// The container that the tracer is currently in, if any (host.hpp).
 inline const Container* entered = nullptr;
 
-// The path outside of the entered container for a path inside it.
+// Translate a path inside the entered container to its path outside.
 inline std::string outer_path(const std::string& path) {
     if (!entered || path[0] != '/') return path;
     for (auto mount = entered->mounts.rbegin(); mount != entered->mounts.rend(); mount++) {

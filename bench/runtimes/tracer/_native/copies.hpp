@@ -1,7 +1,7 @@
-// The tracer's copies of the descriptors of programs. Nearly every call needs one, so they are kept for the next call.
+// Caches the tracer's copies of programs' descriptors, because nearly every call needs one.
 //
-// A copy holds its file open. So it must be dropped before the kernel closes the original, or else the peer of a socket
-// would see no end, and a lock would stay. Dropping too many only costs time.
+// A copy keeps its file open, so it must be dropped before the original closes. Otherwise a socket's peer would see no
+// EOF, and a lock would stay held. Dropping too many only costs time.
 #pragma once
 #include <cstdint>
 #include <map>

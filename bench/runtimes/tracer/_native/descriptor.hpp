@@ -16,19 +16,19 @@
 
 namespace tracer {
 
-// The tracer cannot go on. The text is shown to the user.
+// A fatal tracer error. Its message is shown to the user.
 struct Failure : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
-// Passes on the result of a system call. If the call has failed, throws `problem` with the kernel's reason.
+// Return a system call's result. If the call failed, throw `problem` with the errno text.
 template <class Result>
 Result check(Result result, std::string_view problem) {
     if (result < 0) throw Failure(std::string(problem) + " (" + std::strerror(errno) + ")");
     return result;
 }
 
-// Makes a call again if the watchdog's signal has interrupted it.
+// Retry a call that the watchdog's signal interrupted.
 template <class Call>
 auto uninterrupted(Call call) {
     for (;;)
@@ -44,7 +44,7 @@ class Descriptor {
 public:
     Descriptor() = default;
     explicit Descriptor(int number) : number_(number) {}
-    // It stays open as long as one of those who share it.
+    // Share ownership: the descriptor stays open while any owner exists.
     explicit Descriptor(std::shared_ptr<Descriptor> shared) : number_(**shared), shared_(std::move(shared)) {}
     Descriptor(Descriptor&& other) noexcept { *this = std::move(other); }
     Descriptor& operator=(Descriptor&& other) noexcept {
@@ -78,7 +78,7 @@ inline int unread_bytes(const Descriptor& descriptor) {
     return count;
 }
 
-// Makes a call on a descriptor that a program may have set to block.
+// Run `call` with the descriptor temporarily set to non-blocking.
 template <class Call>
 auto without_blocking(const Descriptor& descriptor, Call call) {
     int flags = fcntl(*descriptor, F_GETFL);

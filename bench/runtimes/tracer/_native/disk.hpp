@@ -1,7 +1,7 @@
-// The changes below a node's directory that no sync has made durable yet, each with all that is needed to undo it.
+// An undo log of the unsynced changes under a node's directory. To "keep" a change means to make it durable.
 //
-// The real files always have what the programs see. Only after a power failure does the bench ask for these changes,
-// and put back those that are lost (../power_cut.py). So a write costs a copy of the bytes that it replaces, until its sync.
+// The real files always hold what programs see. Only after a power failure does the bench fetch the log and undo the
+// lost changes (../power_cut.py). A write therefore costs a copy of the overwritten bytes until it is synced.
 #pragma once
 #include <array>
 #include <climits>
@@ -14,11 +14,11 @@ namespace tracer {
 
 // Beyond these limits the oldest changes become durable, as Linux too writes them back in the end.
 constexpr size_t most_changes = 4096, most_bytes = 64 << 20;
-constexpr Time between_looks = 30 * second;  // at mapped files, so that the age of their writes is known
+constexpr Time between_looks = 30 * second;  // between scans of mapped files, which date their writes
 constexpr size_t most_watched = 128;  // mapped files; each takes a descriptor
 
-// A file that loses a name gets another one in this folder of the workspace. So it can be put back, and no new file
-// gets its inode. Programs do not see these links in a file's count.
+// An unlinked file gets a hidden hard link in this workspace folder, so that it can be restored and its inode is not
+// reused. These links are subtracted from the link counts that programs see.
 constexpr auto removed_files = ".removed";
 inline std::map<Inode, int> hidden_links;
 
@@ -27,7 +27,7 @@ inline int hidden_links_of(Inode inode) {
     return found == hidden_links.end() ? 0 : found->second;
 }
 
-// The changes of all disks are numbered in their order.
+// Return the next sequence number, shared by all disks.
 inline Word next_change() {
     static Word last = 0;
     return ++last;
@@ -39,7 +39,7 @@ inline std::string removed_path(Word change) { return std::string(removed_files)
 struct Write {
     ino_t file;
     Word start, count, size_before;
-    std::string replaced;  // the bytes from `start` on that the file has lost
+    std::string replaced;  // the previous bytes at `start`
     bool is_direct = false;
     Time time = 0;
     Word hole = 0;  // the zeros that follow `replaced`
@@ -50,7 +50,7 @@ struct Write {
     bool lies_behind(Word place) const { return count && start >= place && size_before >= place; }
     bool crosses(Word place) const { return start < place && place < start + count; }
 
-    // The rest of a write that crosses this place, once its bytes before the place are durable.
+    // Return the remainder of a write that crosses offset `place`, once the bytes before that offset are durable.
     Write behind(Word place) const {
         Word head = place - start, of_replaced = std::min<Word>(head, replaced.size());
         Write rest = *this;
@@ -63,7 +63,7 @@ struct Write {
     }
 };
 
-// A name in a directory stood for one inode, and now stands for another. 0 is none.
+// A directory entry's change from one inode to another. 0 means none.
 struct Entry {
     ino_t directory;
     std::string name;
@@ -71,23 +71,23 @@ struct Entry {
     bool was_directory;
 };
 
-// Entries that change together, as by a rename. Or else a sync of a directory or a file.
+// Either entries that change atomically, as in a rename, or a sync of a directory or file.
 struct Names {
     std::vector<Entry> entries;
     ino_t synced = 0;
-    std::optional<Inode> removed;  // the file that has got a hidden link
-    Descriptor removed_directory;  // is held open, so that no new directory gets its inode
-    size_t weight = 0;             // the bytes that are kept for these two
+    std::optional<Inode> removed;  // the file with a hidden link
+    Descriptor removed_directory;  // held open so that its inode is not reused
+    size_t weight = 0;             // the bytes charged for these two
     Time time = 0;
 };
 
-// Which changes of names a sync makes durable. `Naming` in ../changes.py explains them.
+// Which directory changes a sync makes durable. See `Naming` in ../changes.py.
 enum class Naming { directory, file, journal };
 
 // Why a slice has ended early: the bench may want to kill the node here.
 enum class Moment : int64_t { none, after_send, writes, sync_start, sync_done, point, question };
 
-// The shares of calls that fail, in parts per million, and how many have failed.
+// The failure rates in parts per million, and the number of failed calls.
 struct DiskErrors {
     Word syncs = 0, writes = 0, count = 0;
 };
@@ -95,18 +95,18 @@ struct DiskErrors {
 // The path by which the tracer can open the file of one of its descriptors anew.
 inline std::string path_of(const Descriptor& file) { return "/proc/self/fd/" + std::to_string(*file); }
 
-// A path through /proc takes several times as long as a name in this folder.
+// Return /proc/self/fd. A lookup relative to it is several times faster than a full path.
 inline int own_descriptors() {
     static Descriptor folder(check(open("/proc/self/fd", O_PATH | O_CLOEXEC), "/proc/self/fd cannot be opened"));
     return *folder;
 }
 
-// The program's own descriptor may be for writing only, and its position must not move.
+// Reopen a file for reading: the program's descriptor may be write-only, and its position must not move.
 inline Descriptor reader_of(const Descriptor& file) {
     return Descriptor(openat(own_descriptors(), std::to_string(*file).c_str(), O_RDONLY | O_CLOEXEC));
 }
 
-// Files are known by their inodes alone. If one of another device has the same, a sync of it only keeps more.
+// Files are identified by inode number alone. A collision with another device can only make more data durable.
 class Disk {
 public:
     std::string directory;
@@ -118,7 +118,7 @@ public:
     Time syncs_until = 0;     // when the last sync that has begun will end
     Moment moment = Moment::none;
     std::set<pid_t> let_through;   // the threads that were held before a call, and now repeat it
-    std::map<ino_t, bool> mapped;  // the files with shared mappings, and whether writes through these go unseen
+    std::map<ino_t, bool> mapped;  // files with shared mappings, and whether their mapped writes are untracked
 
     void add(Write write) {
         Word change = next_change();
@@ -148,7 +148,7 @@ public:
         time_ = time;
     }
 
-    // The kernel has written back the changes from before this time.
+    // Simulate write-back: make the changes before this time durable.
     void keep_older(Time time) {
         note_mapped_writes();
         Word until = 0;
@@ -159,7 +159,7 @@ public:
         keep_all(until);
     }
 
-    // The file is new, or has got blocks in a way that the disk does not follow.
+    // Record a journal entry for a new file, or for an untracked block allocation.
     void note_allocation(ino_t file) { in_journal_[file] = next_change(); }
 
     // Makes the writes to the file durable that came before the change `until`.
@@ -167,7 +167,7 @@ public:
         while (by_file_.count(file) && by_file_[file].front() < until) keep_write(by_file_[file].front());
     }
 
-    // The file changes in a way that the disk does not follow. In doubt all its content is kept.
+    // Make all the file's content durable. This is the safe choice for a change that cannot be tracked.
     void keep_file(ino_t file) {
         keep_writes(file);
         unwritten_.erase(file);
@@ -182,7 +182,7 @@ public:
 
     // Mapped files
 
-    // The file is about to be mapped for writing.
+    // Snapshot a file that is about to be mapped for writing.
     void watch(const Descriptor& file) {
         ino_t inode = inode_of(file);
         if (mapped[inode] || watched_.count(inode)) return;
@@ -217,10 +217,10 @@ public:
 
     // Syncs
 
-    // Whether another file than this one has writes that a power failure could lose.
+    // Whether any other file has unsynced writes.
     bool has_other_writes(ino_t file) const { return by_file_.size() > by_file_.count(file); }
 
-    // A sync begins that is not for the data alone. Unlike fdatasync, it commits a rename of its file.
+    // Call at the start of a full sync, which, unlike fdatasync, also commits a rename of its file.
     void want_name(ino_t inode) {
         if (auto found = renamed_.extract(inode)) in_journal_[inode] = std::max(in_journal_[inode], found.mapped());
     }
@@ -231,9 +231,9 @@ public:
         return !by_file_.count(inode) && !mapped.count(inode) && !(covers_names && !names_.empty());
     }
 
-    // A sync of a file or directory has ended. It covers only the changes before it began.
-    // It commits the journal only if it needs that itself, so a sync of a mere overwrite makes no name durable.
-    // A name that is newer than the inode's own change may be lost too: the kernel may have committed between them.
+    // Complete a sync, which covers only the changes before `began`. It commits the journal only if its inode needs
+    // that, so syncing a plain overwrite makes no directory change durable. Directory changes newer than the inode's
+    // own change may also be lost, because the kernel may have committed between them.
     void finish_sync(ino_t inode, bool is_directory, Word began, Range range = {}) {
         bool covers_names = naming == Naming::directory ? is_directory : is_in_journal(inode);
         std::vector<Word> changes = covered(inode, began, range);
@@ -306,10 +306,10 @@ private:
     std::map<ino_t, std::deque<Word>> by_file_;  // the keys of `writes_`
     size_t bytes_ = 0;
     std::map<ino_t, MappedFile> watched_;
-    std::map<ino_t, Pages> unwritten_;  // what the disk has in place of the pages whose sync has failed
+    std::map<ino_t, Pages> unwritten_;  // the on-disk content of pages whose sync failed
     Time time_ = 0;                     // when the node's latest slice began
     std::map<ino_t, Word> in_journal_;  // the latest change of the size or the entries of each inode
-    std::map<ino_t, Word> renamed_;     // the same for its names
+    std::map<ino_t, Word> renamed_;     // the latest change that gave each inode a name
     Word committed_ = 0;                // the first change that the journal has not committed
 
     bool is_in_journal(ino_t inode) const {
@@ -317,8 +317,8 @@ private:
         return is_former || (found != in_journal_.end() && found->second >= committed_);
     }
 
-    // The writes that a sync of this range makes durable, oldest first. A write that changes the size, or that reaches
-    // out of the range, cannot be undone without the earlier ones. So it takes them all with it.
+    // Return the writes that a sync of this range makes durable, oldest first. A write that changes the size or
+    // straddles the range depends on earlier writes in the undo log, so all of them are included with it.
     std::vector<Word> covered(ino_t file, Word until, Range range) const {
         std::vector<Word> changes;
         auto found = by_file_.find(file);
@@ -335,7 +335,7 @@ private:
         return {changes.rbegin(), changes.rend()};
     }
 
-    // If the write that takes all earlier ones with it crosses the range's end, its rest stays unsynced.
+    // If the write that pulls in all earlier ones crosses the range's end, return its still unsynced remainder.
     std::optional<std::pair<Word, Write>> rest_behind(const std::vector<Word>& changes, Range range) const {
         for (auto change = changes.rbegin(); change != changes.rend() && !is_former; ++change) {
             const Write& write = writes_.at(*change);
@@ -369,7 +369,7 @@ private:
         }
     }
 
-    // No older write to the same bytes may be left.
+    // Make one write durable. Older writes to the same bytes must already be durable.
     void keep_write(Word change) {
         Write write = std::move(writes_.extract(change).mapped());
         bytes_ -= write.weight();
@@ -401,7 +401,7 @@ private:
     }
 };
 
-// By the numbers of their nodes. A disk outlives the processes of its node.
+// Keyed by node number. A disk outlives its node's processes.
 inline std::map<int64_t, Disk> disks;
 
 inline Disk* disk_of(const Node& node) {
@@ -432,7 +432,7 @@ inline Disk* disk_with(const Descriptor& file) {
     return nullptr;
 }
 
-// Begins a life of a node's disk. All that is in the directory now is durable.
+// Start a new undo log. The directory's current contents count as durable.
 inline void mount_disk(Disk& disk, const std::string& directory, Naming naming, Word seed) {
     Descriptor root(check(open(directory.c_str(), O_PATH | O_CLOEXEC), directory + " cannot be opened"));
     mkdir(removed_files, 0700);

@@ -9,10 +9,10 @@ namespace tracer {
 
 using Inode = std::pair<dev_t, ino_t>;
 
-// By the wall clocks of the programs. A read does not change the time of access, as with the mount option `noatime`.
+// Times on the programs' wall clocks. Reads do not update the access time, as with the `noatime` mount option.
 struct FileTimes {
     std::optional<Time> modified, accessed;
-    // Of a directory, in real time: it tells it from an earlier one that had its inode.
+    // A directory's real creation time, which distinguishes it from an earlier one with the same inode.
     Time born = 0;
     std::optional<uint32_t> user, group;  // as chown has set them in a container
 };
@@ -39,7 +39,7 @@ inline void note_birth(int directory, const char* name) {
         times_of(file) = {shown_by(CLOCK_REALTIME), std::nullopt, birth_of(directory, name)};
 }
 
-// Dates the directories that the bench has made at or below this path, as after a power failure.
+// Set the timestamps of directories that the bench has created under this path, as after a power failure.
 inline void note_new_directories(const std::string& path) {
     constexpr int most_descriptors = 16;
     auto visit = [](const char* path, const struct stat* file, int kind, FTW*) {

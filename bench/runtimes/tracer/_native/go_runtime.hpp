@@ -1,19 +1,19 @@
-// Go's runtime makes two kinds of calls that seldom find anything to do, and that would be half of all its stops.
+// Avoids two types of mostly idle Go runtime calls, which would otherwise cause half of all its ptrace stops.
 #pragma once
 #include "waits.hpp"
 
 namespace tracer {
 
-// Its scheduler calls epoll_pwait for so many events and without a timeout before each wait. These calls do not stop.
-// It also reads the clock, so a loop of them is noticed all the same.
+// Before each wait, Go's scheduler calls epoll_pwait with this many events and a zero timeout. These calls are not
+// traced. The scheduler also reads the clock, so a busy loop is still detected.
 constexpr uint32_t go_poll_size = 128;
 
-// Its monitor sleeps for so long, again and again. It looks for a thread that is blocked in a call, and lets another
-// one run the goroutines. It needs two looks for that, and is left asleep while there is no such thread.
+// Go's monitor thread (sysmon) repeatedly sleeps this long. It looks for a thread blocked in a system call, and moves
+// its goroutines to another thread, which takes two rounds. The monitor is left asleep while no thread is blocked.
 constexpr Time monitor_nap = 20 * microsecond;
 constexpr int monitor_looks = 3;
-// It also interrupts a goroutine that never waits. While all threads wait, only chores are left for it, such as a
-// collection every two minutes.
+// The monitor also preempts goroutines that never wait. While all threads wait, it has only housekeeping to do, such as
+// a garbage collection every two minutes.
 constexpr Time monitor_rest = 500 * millisecond;
 
 // Go's linker puts a note near the start of the file.
@@ -24,13 +24,13 @@ inline bool is_written_in_go(const Process& process) {
     return read(*file, start.data(), start.size()) > 0 && start.find(note) != std::string::npos;
 }
 
-// Whether the thread waits in a call of the program, and not in one of the runtime.
+// Whether a Go thread is suspended, or blocked in an application call rather than a runtime call.
 inline bool needs_monitor(const Thread& thread) {
     static const std::set<Word> of_runtime = {SYS_futex, SYS_epoll_pwait, SYS_nanosleep, SYS_sched_yield};
     return thread.process.is_go && thread.wait && (thread.wait->stall || !of_runtime.count(thread.call()));
 }
 
-// How long the monitor may sleep for the sake of this thread, if it has no call to look at.
+// The longest monitor sleep that this thread allows when no blocked call needs attention.
 inline Time rest_beside(const Thread& thread) {
     bool is_busy = thread.polling.spins > free_spins || thread.node().was_forced;
     return is_busy ? longest_pause : monitor_rest;
@@ -52,7 +52,7 @@ inline Wait& rest_monitor(Thread& monitor) {
     return wait;
 }
 
-// The thread has begun to wait.
+// Shorten the monitor's sleep, if necessary, after a thread has started to wait.
 inline void call_monitor(const Thread& thread) {
     if (!thread.process.is_go) return;
     bool is_needed = needs_monitor(thread);

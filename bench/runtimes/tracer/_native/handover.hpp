@@ -1,5 +1,5 @@
 // Hands connections and datagrams over to the bench, which carries them between machines in virtual time.
-// They go to the socket from which the requests come. ../relay.py is the other side.
+// They travel over the request socket. ../relay.py is the other side.
 #pragma once
 #include <sys/socket.h>
 
@@ -7,7 +7,7 @@
 
 namespace tracer {
 
-// An address and a port, in the byte order of the network.
+// An IPv4 address and port, in network byte order.
 struct [[gnu::packed]] Place {
     uint32_t address = 0;
     uint16_t port = 0;
@@ -16,9 +16,9 @@ struct [[gnu::packed]] Place {
 struct [[gnu::packed]] Handover {
     enum Kind : char {
         connection = 'C',  // with the two sockets that the bench joins
-        datagram = 'D',    // followed by a packet of IP
-        options = 'O',     // followed by the options of some ends of connections
-        question = 'Q',    // whether a connection still uses the port `own_port`; with a pipe for the answer
+        datagram = 'D',    // followed by an IP packet
+        options = 'O',     // followed by changed socket options, per connection end
+        question = 'Q',    // asks whether a connection still uses `own_port`; with a pipe for the reply
     } kind;
     uint32_t host = 0;  // the machine from which it comes
     uint16_t own_port = 0;
@@ -27,7 +27,7 @@ struct [[gnu::packed]] Handover {
     uint32_t size = 0;  // of a connection's filler, or of the bytes that follow
 };
 
-// The kernel's default. It is set for each socket, because machines differ in it, and runs would differ with it.
+// The kernel's usual default, in bytes. It is set explicitly, because it varies by host and would change runs.
 constexpr int send_buffer = 208 << 10;
 
 inline void fix_send_buffer(int socket) {
@@ -35,14 +35,14 @@ inline void fix_send_buffer(int socket) {
     setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &half, sizeof half);
 }
 
-// Notes that the node has written to a socket. A write takes more room than its bytes.
+// Record a socket write, including its buffer overhead.
 inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + 1024; }
 
-// Whether the node may have filled a socket since this was last asked. A local socket counts as full at a quarter of
-// its buffer. The bench empties the sockets after each slice, and the node has to notice that.
+// Whether the node may have filled a socket since the last call. A Unix socket is unwritable once its buffer is a
+// quarter full. The bench drains the sockets after each slice, and the node must run again to notice.
 inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer / 8; }
 
-// Whether the bench has first to take what was handed over. If so, the thread waits, and then repeats its call.
+// If the socket to the bench is full, make the thread wait and retry its call, and return true.
 inline bool awaits_bench(Thread& thread) {
     if (is_ready(STDIN_FILENO, POLLOUT)) return false;
     Wait& wait = block(thread);

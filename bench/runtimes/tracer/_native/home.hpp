@@ -1,12 +1,12 @@
-// A server's own home: it has the user's files, and its changes stay in memory. Many runtimes keep a cache there,
-// which would make the second run differ from the first.
+// Gives each server a private overlay of the user's home directory, with changes kept in memory. Many runtimes store
+// caches there, which would make the second run differ from the first.
 #pragma once
 #include "caller.hpp"
 #include "temporary_folders.hpp"
 
 namespace tracer {
 
-// An overlay would hide them.
+// An overlay would hide such mounts.
 inline bool has_mounts_below(const Descriptor& folder) {
     std::string path = target_of("/proc/self/fd/" + std::to_string(*folder));
     if (path == "/") return true;

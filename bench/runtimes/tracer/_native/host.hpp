@@ -34,7 +34,7 @@ inline void enter_network(uint32_t host) {
 
 inline uint32_t owner_of_folders(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
 
-// From now on, a path means to the tracer what it means to the programs of this machine, or of a container on it.
+// Make the tracer resolve paths as the programs on this machine, or in one of its containers, do.
 inline void enter_folders(uint32_t host, const Container* container = nullptr) {
     isolation->enter_folders(owner_of_folders(host), container);
 }

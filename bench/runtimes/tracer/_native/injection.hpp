@@ -1,11 +1,11 @@
-// Has a stopped thread make system calls that are not in its program.
+// Injects system calls into a stopped thread.
 #pragma once
 #include "tracee.hpp"
 
 namespace tracer {
 
-// `instruction` is the address of a `syscall` in the thread's memory. The thread must not be entering a call of its
-// own. Signals stay pending, and the registers are afterwards those of `thread.registers`.
+// `instruction` is the address of a `syscall` in the thread's memory. The thread must not be entering a system call.
+// Signals stay pending, and the registers are then restored from `thread.registers`.
 inline int64_t inject(Thread& thread, Word instruction, Word call, std::initializer_list<Word> arguments) {
     if (call == SYS_close || call == SYS_dup3) copies.drop_all();
     Word mask, all = -1;
@@ -26,7 +26,7 @@ inline int64_t inject(Thread& thread, Word instruction, Word call, std::initiali
     return registers.rax;
 }
 
-// The same for a thread whose own call has been carried out. The caller has then to answer or to repeat that call.
+// Like `inject`, after the thread's own call has executed. The caller must then `answer` or `repeat` that call.
 inline int64_t inject_after_call(Thread& thread, Word call, std::initializer_list<Word> arguments) {
     return inject(thread, thread.registers.rip - call_length, call, arguments);
 }

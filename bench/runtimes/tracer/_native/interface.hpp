@@ -35,8 +35,8 @@ inline std::string link_description(const std::string& name, int index) {
     return bytes_of(link) + netlink_attribute(IFLA_IFNAME, name + '\0');
 }
 
-// Makes a pair of virtual Ethernet devices, and says whether the kernel has those. The peer goes to the namespace
-// `outside`. If both had the same index, the kernel would take up to a second to notice their carrier.
+// Create a veth pair, and return whether that succeeded. The peer goes to the namespace `outside`. If both had the same
+// index, the kernel would take up to a second to detect their carrier.
 inline bool make_veth_pair(const std::string& name, const std::string& peer, const Descriptor& outside) {
     constexpr int index = 100;
     static int peer_index = index;
@@ -53,7 +53,7 @@ inline bool make_veth_pair(const std::string& name, const std::string& peer, con
     return write_all(*kernel, bytes_of(head) + link) && read(*kernel, &reply, sizeof reply) > 0 && !reply.result.error;
 }
 
-// An interface of the network namespace in which the tracer is when this is made.
+// An interface in the network namespace that the tracer is in at construction.
 class Interface {
 public:
     explicit Interface(std::string name)
@@ -68,7 +68,7 @@ public:
         }
     }
 
-    // The kernel would draw it, and programs make their ids of it.
+    // The kernel would pick a random MAC address, and programs derive ids from it.
     void set_hardware_address(uint32_t address) const {
         ifreq change{};
         change.ifr_hwaddr = {ARPHRD_ETHER, {2, 0}};
@@ -82,12 +82,12 @@ public:
         ask(SIOCSIFFLAGS, change);
     }
 
-    // The kernel notices the carrier in the background. No program may see the time before that.
+    // The kernel detects the carrier asynchronously. Programs must not observe the earlier state.
     void await_carrier() const {
         while (!(ask(SIOCGIFFLAGS).ifr_flags & IFF_RUNNING)) usleep(100);
     }
 
-    // Many programs find their address by connecting a socket of UDP to a distant one, which sends nothing.
+    // Many programs discover their address by connecting a UDP socket to a remote one, which sends nothing.
     void add_default_route() const {
         rtentry route{};
         route.rt_dst.sa_family = route.rt_genmask.sa_family = AF_INET;
@@ -107,7 +107,7 @@ private:
     }
 };
 
-// Only the loopback has an address of IPv6. Programs would try the others, which the bench does not carry.
+// Only the loopback gets an IPv6 address. Programs would try any others, which the simulated network cannot carry.
 inline void switch_off_ipv6() { set_in_kernel("net/ipv6/conf/default/disable_ipv6", "1"); }
 
 // Moves the tracer from the network namespace `outside` to a new one. That has a loopback, and eth0 with this address.

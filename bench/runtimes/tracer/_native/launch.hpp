@@ -20,7 +20,7 @@ struct Launch {
     std::vector<std::string> command;
 };
 
-// Lets the polls of Go's scheduler pass. Afterwards the accumulator has the number of the call again.
+// Lets Go's scheduler polls pass untraced. Afterwards the accumulator holds the system call number again.
 constexpr sock_filter go_poll_rules[] = {
     BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_epoll_pwait, 0, 6),
     BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[2])),
@@ -115,7 +115,7 @@ inline void close_descriptors_above(int last) {
 // the server's first writes (calls/writes.hpp). Their stored runs replay only with the same delays.
 inline const bool holds_first_writes = getenv("SPLITBRAIN_HOLDS_FIRST_WRITES");
 
-// The child's part. It waits for the first byte of its input, which says that it is traced.
+// Run in the forked child: wait for one input byte, which signals that tracing has started, then exec the program.
 [[noreturn]] inline void become(const Launch& launch, const std::string& directory, int input, int output, int log) {
     try {
         int printed = launch.host ? log : output;
@@ -143,7 +143,7 @@ inline const bool holds_first_writes = getenv("SPLITBRAIN_HOLDS_FIRST_WRITES");
     _exit(not_started);
 }
 
-// The program runs when the node is advanced. Of several programs, the last has the node's input and output.
+// Prepare a program, which runs when the node advances. The node's input and output belong to its latest program.
 inline void start(Node& node, const Launch& launch, Word seed) {
     constexpr long options = PTRACE_O_TRACESECCOMP | PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK |
                              PTRACE_O_TRACEVFORK | PTRACE_O_TRACEEXEC | PTRACE_O_TRACEEXIT | PTRACE_O_EXITKILL;

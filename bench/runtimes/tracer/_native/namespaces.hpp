@@ -1,5 +1,5 @@
-// Moves the tracer into namespaces of its own. There it sees only the processes that it starts, these have the same
-// ids, paths and ports in every run, and the kernel ends them all when the tracer ends.
+// Moves the tracer into private namespaces. It then sees only its own processes, which get the same ids, paths and
+// ports in every run, and which the kernel kills when the tracer exits.
 #pragma once
 #include <arpa/inet.h>
 #include <linux/fs.h>
@@ -18,7 +18,7 @@ namespace tracer {
 constexpr auto own_files = "/sys/tracer";
 constexpr auto workspace = "/sys/nodes";  // the tracer's working directory, whatever its real name is
 
-// An ordinary user needs a user namespace for the others, and keeps the own ids in it.
+// An unprivileged user first needs a user namespace, in which the user and group ids stay the same.
 inline void unshare_namespaces() {
     constexpr int kinds = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS;
     constexpr auto problem = "this machine or container forbids user namespaces";
@@ -36,21 +36,21 @@ inline void unshare_namespaces() {
     _exit(WEXITSTATUS(status));
 }
 
-// Only a child is in the new namespace of process ids. It returns as process 1, and the parent ends when it does.
+// Only children enter a new PID namespace, so fork. The child returns as process 1, and the parent exits with it.
 inline void become_first_process() {
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
     if (pid_t child = check(fork(), "the tracer cannot start a process")) exit_like_tracer(next_status(child));
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
 }
 
-// Stands in for sys/mount.h. With glibc before 2.36, that header does not compile after linux/fs.h.
+// Replaces sys/mount.h, which does not compile after linux/fs.h with glibc before 2.36.
 inline long mount(const char* source, const char* target, const char* type, unsigned long flags, const char* options) {
     return syscall(SYS_mount, source, target, type, flags, options);
 }
 
-inline Descriptor kernel_settings;  // the tracer's own way to /proc/sys, which stays writable
+inline Descriptor kernel_settings;  // the tracer's handle to /proc/sys, which stays writable
 
-// It is for settings of the tracer's namespaces. A kernel may lack them.
+// Write a per-namespace sysctl. Errors are ignored, because the kernel may lack the setting.
 inline void set_in_kernel(const char* name, const std::string& value) {
     write_all(*Descriptor(openat(*kernel_settings, name, O_WRONLY | O_CLOEXEC)), value);
 }

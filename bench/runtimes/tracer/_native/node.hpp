@@ -1,4 +1,7 @@
 // The tracer's state: nodes, their processes and threads, and what each thread waits for.
+//
+// The *bench* is the Splitbrain process that controls the tracer. A *slice* is one period in which a node runs, and a
+// *turn* is one period in which a thread runs. A *remark* is a warning about behavior that is not simulated.
 #pragma once
 #include <linux/aio_abi.h>
 #include <sys/resource.h>
@@ -63,7 +66,7 @@ struct Futex {
 // The kernel's codes for a call that a signal has interrupted. They decide whether the call is made again.
 enum class Restart { not_interrupted, if_handler_asks = 512, always = 513, if_no_handler = 514, with_time_left = 516 };
 
-// A thread that would block stays stopped in its call. One of three steps ends the wait.
+// A thread that would block stays stopped in its call. One of three callbacks (`Step`) ends the wait.
 struct Wait {
     using Step = std::function<void(Thread&, Wait&)>;
 
@@ -75,33 +78,33 @@ struct Wait {
     int semaphores = -1;         // it is ready when a semaphore of this set changes
     bool is_of_monitor = false;  // go_runtime.hpp may shorten it
     bool is_over = false;        // another thread has made it ready
-    std::optional<int64_t> stall;  // the number of the fault for which the thread stands
+    std::optional<int64_t> stall;  // the id of the fault that suspends the thread
 
     Word signal_mask = 0;     // the address of a mask that holds during the call
     Word signals_taken = 0;   // blocked signals that end the wait too
     Word signals_spared = 0;  // signals that do not end it
     Restart restart = Restart::if_handler_asks;
 
-    Step ready;        // without it, the kernel carries out the call, which cannot block any more
+    Step ready;        // if unset, the kernel performs the call, which can no longer block
     Step expired;      // the same
-    Step interrupted;  // without it, the call ends as `restart` says
+    Step interrupted;  // if unset, `restart` determines the result
 };
 
 struct Timer {
     Deadline due;
     Time interval = 0;
     clockid_t clock = CLOCK_MONOTONIC;
-    Descriptor counter;  // a timerfd counts in the eventfd that the program has in its place
+    Descriptor counter;            // for a timerfd, the eventfd that emulates it
     sigevent event{};    // other timers send a signal
-    Word overruns = 0;   // how often it was due again while its latest signal was pending
+    Word overruns = 0;   // further expirations while its latest signal was pending
 };
 
 struct SignalFile {
-    Descriptor counter;  // the eventfd that the program has in its place
+    Descriptor counter;            // the eventfd that emulates it
     Word mask;
 };
 
-// A request of asynchronous I/O that is not complete yet.
+// A pending asynchronous I/O request.
 struct AioRequest {
     io_event event;
     Descriptor counter;            // the eventfd that counts its completion, if any
@@ -116,7 +119,7 @@ struct AioContext {
 constexpr int alarm_id = -1;  // the timer of alarm and setitimer
 constexpr rlim_t default_open_files = 16'384;
 
-// The user or the group that a process in a container believes to have.
+// The emulated user or group ids of a process in a container.
 struct Ids {
     uint32_t real = 0, effective = 0;
 };
@@ -125,18 +128,18 @@ struct Process {
     Node& node;
     pid_t id, parent;
     Descriptor handle;
-    pid_t program = id;  // the process from which it descends, and which the bench has started
+    pid_t program = id;  // its ancestor that the bench started
     uint32_t host = 0;   // the address of its machine, if it is on the bench's network
     pid_t lender = 0;    // the thread that waits in vfork until this process calls exec or ends
     const Container* container = nullptr;
     Ids user, group;
     bool is_go = false;
-    bool lacks_counters = false;  // it has just begun a program (spinning/counters.hpp)
+    bool lacks_counters = false;  // it has just called exec (spinning/counters.hpp)
     bool is_loading = false;  // it is Python, and has done nothing but load modules so far
     Time processor_time = 0;
-    rlimit open_files{default_open_files, 524'288};           // the limit, as it sees it
-    SignalAction fault_action{};                              // what it has asked to happen at SIGSEGV
-    std::map<int, itimerval> processor_timers;                // of setitimer; they never ring
+    rlimit open_files{default_open_files, 524'288};           // the simulated limit
+    SignalAction fault_action{};                              // its requested SIGSEGV action
+    std::map<int, itimerval> processor_timers;                // from setitimer; they never fire
     std::map<int, Timer> timers;                              // by their ids
     std::map<int, std::shared_ptr<Timer>> timer_files;        // by the program's descriptors
     std::map<int, std::shared_ptr<SignalFile>> signal_files;  // the same
@@ -145,14 +148,14 @@ struct Process {
     ProcessLines lines;
 };
 
-// What a thread has done since it last waited for something.
+// A thread's polling activity since it last blocked.
 struct Polling {
-    int spins = 0;              // how often it has polled or yielded
-    int naps = 0;               // how often it has slept for a moment only
-    Time paused = 0;            // how long the tracer has paused it for that
-    std::vector<size_t> paths;  // the hashes of the latest paths at which it has looked
-    int looks = 0;              // how often in a row it has looked at one of these again
-    int pauses = 0;             // how often it has run the instruction `pause` while another thread stood
+    int spins = 0;              // polls and yields
+    int naps = 0;               // very short sleeps
+    Time paused = 0;            // the total delay that the tracer has added
+    std::vector<size_t> paths;  // hashes of recently accessed paths
+    int looks = 0;              // consecutive accesses to those paths
+    int pauses = 0;             // `pause` instructions while another thread was suspended
 };
 
 struct Thread {
@@ -161,14 +164,14 @@ struct Thread {
     user_regs_struct registers{};  // as they were when its latest call began
     bool is_entering = false;      // the kernel has not begun that call yet
     std::optional<Wait> wait;
-    int signal = 0;      // is delivered when the thread goes on
-    int processor = -1;  // the real one to which it is bound
+    int signal = 0;      // delivered when the thread resumes
+    int processor = -1;  // the real CPU that it is pinned to
     Polling polling;
-    bool watches_clock = false;  // its latest turn has ended by its many looks at the clock
+    bool watches_clock = false;  // its latest turn ended because it polled the clock
     Time processor_time = 0;
     Word id_address = 0;                                   // a futex that is cleared when the thread ends
-    std::optional<std::pair<Word, Deadline>> interrupted;  // a call with a timeout that may go on after a signal
-    bool is_past_point = false;                            // it was stopped at a point, and now repeats its call
+    std::optional<std::pair<Word, Deadline>> interrupted;  // a timed call that may resume after a signal
+    bool is_past_point = false;                            // it is retrying its call after a crash point
     bool is_in_idle_loop = false;
     ThreadStalls stalls;
     ThreadLines lines;
@@ -197,18 +200,18 @@ struct Node {
     std::list<Thread> threads;
     bool has_signals = false;  // whether a signal may be pending
     Word tickets = 0;
-    size_t sent = 0;                  // about how much room the writes of this slice have taken in sockets
+    size_t sent = 0;                  // the approximate socket buffer space used in this slice
     std::vector<Descriptor> zombies;  // processes that have ended, and that their parents may not have reaped
 
-    bool is_at_point = false;  // a thread was stopped at a point, which ends the slice (points.hpp)
+    bool is_at_point = false;  // a thread stopped at a fault point, which ends the slice (points.hpp)
     bool is_on_network = false;
-    std::optional<int> status;  // how the first of its programs to end has ended, as `waitpid` says it
+    std::optional<int> status;  // the `waitpid` status of its first program to exit
     Descriptor input, output;   // the tracer's ends of standard input and output
     Descriptor log;
     std::string unwritten, printed;
 
-    std::set<std::string> remarks;  // sentences about what was not simulated, without their subject
-    bool was_forced = false;        // whether a thread was interrupted at a moment that real time chose
+    std::set<std::string> remarks;  // warning phrases that follow the node's name
+    bool was_forced = false;        // whether a thread was interrupted at a point that depended on real time
     bool has_idle_loops = false;
     Load load;
     NodeStalls stalls;

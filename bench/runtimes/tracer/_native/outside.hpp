@@ -9,16 +9,16 @@ namespace tracer {
 
 inline std::set<Inode> logs;
 
-// The largest file that was written to. It may be anywhere, or have lost its name.
+// The largest file written so far, even if it is unlinked or outside the run.
 inline struct LargestFile {
     Word bytes = 0;
     std::string writer, path;
 } largest_written;
 
-// `did` is what the thread does to the file, or to the entry `name` of this directory.
+// `did` is a verb phrase for the thread's action on the file, or on the entry `name` in this directory.
 inline void remark_if_outside(const Thread& thread, const char* did, const Descriptor& file, std::string name = "") {
     constexpr size_t most_named = 3;
-    static std::map<std::string, std::set<std::string>> named;  // the paths for each deed
+    static std::map<std::string, std::set<std::string>> named;  // the reported paths for each action
     bool is_server = thread.process.host && disk_of(thread.node()) && !thread.process.container;
     struct stat status;
     if (!is_server || fstat(*file, &status) < 0 || !status.st_nlink || S_ISCHR(status.st_mode)) return;
@@ -35,7 +35,7 @@ inline void remark_if_outside(const Thread& thread, const char* did, const Descr
                                      "acts on it, and a replay may differ");
 }
 
-// The thread connects or sends to the local socket with this address.
+// Check the Unix socket address that the thread connects or sends to.
 inline void remark_if_socket_is_outside(const Thread& thread, Word address, socklen_t size) {
     constexpr size_t start = offsetof(sockaddr_un, sun_path);
     if (!address || size <= start || load<sa_family_t>(thread, address) != AF_UNIX) return;

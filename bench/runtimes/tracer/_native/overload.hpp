@@ -1,5 +1,6 @@
-// Notices a storm: the programs work far more than real machines could, so that virtual time hardly moves. The work is
-// counted and not timed, so a repeat ends at the same moment. Nobody is slowed down, which could cause a false alarm.
+// Detects overload: programs doing far more work than real machines could, so that virtual time barely advances. Work
+// is counted, not timed, so a replay stops at the same point. Programs are not throttled, which could cause false
+// alarms.
 #pragma once
 #include "clock.hpp"
 

@@ -1,4 +1,4 @@
-// Copies of the pages of files. They show what a program has written through a mapping, which takes no system call.
+// Snapshots of file pages, which reveal writes through a memory mapping. Such writes make no system call.
 #pragma once
 #include <algorithm>
 
@@ -8,7 +8,7 @@ namespace tracer {
 
 constexpr Word file_page = 4096;
 
-// Pages by their first bytes in the file.
+// Pages keyed by file offset.
 using Pages = std::map<Word, std::string>;
 
 // The bytes of a file from `start` up to `end`.
@@ -29,13 +29,13 @@ inline std::string read_page(const Descriptor& file, Word start) {
 
 inline Word size_of_file(const Descriptor& file) { return std::max<off_t>(0, lseek(*file, 0, SEEK_END)); }
 
-// The content of a mapped file when the tracer last looked. Pages of zeros are left out, so holes cost nothing.
+// The latest snapshot of a mapped file. Zero pages are omitted, so holes cost nothing.
 class MappedFile {
 public:
     explicit MappedFile(Descriptor reader) : reader_(std::move(reader)) {}
 
-    // Looks again. Returns the former content of the pages that have changed, or nothing if the file has become too
-    // large to be compared at each sync.
+    // Refresh the snapshot, and return the previous content of the changed pages. Return nullopt if the file is too
+    // large to compare at each sync.
     std::optional<Pages> look(Range range = {}) {
         static const std::string zeros(file_page, 0);
         Pages changed;
@@ -52,7 +52,7 @@ public:
         return changed;
     }
 
-    // The file is about to lose its bytes from here on.
+    // Truncate the snapshot along with the file.
     void cut(Word size) {
         seen_.erase(seen_.lower_bound(size), seen_.end());
         if (auto last = seen_.find(Range{size}.first_page()); last != seen_.end())
@@ -72,7 +72,7 @@ private:
     Descriptor reader_;
     Pages seen_;
 
-    // The first page from `start` on that is no hole.
+    // Return the first page at or after `start` that is not a hole.
     Word next_data(Word start) const {
         if (seen_.count(start)) return start;
         off_t found = lseek(*reader_, start, SEEK_DATA);

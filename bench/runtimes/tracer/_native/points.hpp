@@ -1,5 +1,5 @@
-// Asks the bench whether a fault is to begin before a thread's next step (nemesis/injection/point_kinds.py).
-// The question comes in the middle of a slice, and changes nothing that a program can see, unless the answer is yes.
+// Crash points: asks the bench whether to start a fault before a thread's next step (nemesis/injection/point_kinds.py).
+// The query happens mid-slice, and is invisible to programs unless a fault starts.
 #pragma once
 #include "disk.hpp"
 #include "waits.hpp"
@@ -9,7 +9,7 @@ namespace tracer {
 // Long enough for the bench to begin the fault.
 constexpr Time wait_at_point = millisecond;
 
-// The place of a write in its file, and its first bytes. Of a truncation, `start` is the new size.
+// A write's offset, size and leading bytes. For a truncation, `start` is the new size.
 struct Extent {
     int64_t start = -1, size = 0;
     std::string bytes;
@@ -17,13 +17,13 @@ struct Extent {
     std::string encoded() const { return std::to_string(start) + '\0' + std::to_string(size) + '\0' + bytes; }
 };
 
-// Each question costs a round trip, so the bench names the further kinds of sites that it wants.
+// Each query costs a round trip, so the bench must enable additional kinds of points explicitly.
 inline std::set<std::string> wanted_kinds{"file"};
 
-// The server sets it. A question has the kind of its site, a zero, and the details. An empty answer means no.
+// Set by `Server`. A query consists of its kind, a NUL and the details. An empty reply means no.
 inline std::function<std::string(const std::string&)> ask_bench;
 
-// The path of a file, or of a name in a directory, from the node's directory on.
+// Return the path of a file, or of `name` in a directory, relative to the node's directory.
 inline std::string path_on(const Disk& disk, const Descriptor& file, const std::string& name = "") {
     std::string path = real_path(file) + (name.empty() ? "" : "/" + name);
     return path.size() > disk.directory.size() ? path.substr(disk.directory.size()) : ".";
@@ -45,8 +45,8 @@ inline bool stops_at_site(Thread& thread, const std::string& kind, const std::st
     return true;
 }
 
-// The same for a call on a file. No file changes until the call is repeated.
-// The flag says of a write that the file is empty, and of a sync that other files have unsynced writes.
+// Like `stops_at_site`, for a file system call. All file changes are blocked until the call is retried. For a write,
+// `flag` means that the file is empty; for a sync, that other files have unsynced writes.
 inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const std::string& path, bool flag = false,
                            const std::string& new_path = "", const Extent& extent = {}) {
     if (&disk != disk_of(thread.node())) return false;

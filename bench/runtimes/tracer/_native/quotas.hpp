@@ -1,5 +1,5 @@
 // Ends a run before its programs use up the real disk or memory. ../quotas.py has the amounts.
-// It looks in real time, and changes nothing in a run that stays within them.
+// Checks run in real time, and do not affect a run that stays within its quotas.
 #pragma once
 #include <sys/statvfs.h>
 
@@ -97,7 +97,7 @@ private:
         throw Failure("the log of " + name(node) + " has nearly filled the real disk: choose a larger --runs-dir");
     }
 
-    // A disk that others have filled is no accident of this run, so small files are let be.
+    // Ignore nodes with little data, because the run is not to blame if other programs have filled the disk.
     void spare_real_disk() const {
         if (free_on(workspace_) > reserve) return;
         for (auto& [number, disk] : disks)
@@ -113,7 +113,7 @@ private:
         files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + path);
     }
 
-    // Pages that processes share are first counted for each of them, because that is much quicker.
+    // First use a fast estimate that counts shared pages in every process. Measure exactly only above `harmless`.
     static Word memory_of(const Node& node, Word harmless) {
         Word files = 0, quick = 0, exact = 0;
         if (!node.processes.empty()) files = isolation->private_bytes(node.processes.front().host);

@@ -1,5 +1,5 @@
-// C++'s std::random_device draws with rdseed or rdrand. These instructions cannot be trapped, and many processors
-// cannot hide them either (calls/cpuid.hpp). So programs load a copy of libstdc++ that draws with getrandom.
+// C++'s std::random_device uses rdseed or rdrand. These instructions cannot be trapped, and many processors cannot hide
+// them either (calls/cpuid.hpp). So programs load a patched copy of libstdc++ that uses getrandom.
 #pragma once
 #include "descriptor.hpp"
 #include "elf_file.hpp"
@@ -25,7 +25,7 @@ extern "C" const char seeded_draw[], seeded_draw_end[];
 
 namespace tracer {
 
-// The bytes of the copy, if the file is libstdc++.
+// Return the patched bytes if the file is libstdc++.
 inline std::optional<std::string> seeded_library(const std::string& path) {
     if (path.find("/libstdc++.so", path.rfind('/')) == std::string::npos) return std::nullopt;
     std::string library = read_file(path);

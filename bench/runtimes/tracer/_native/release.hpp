@@ -1,4 +1,4 @@
-// Lets go of a node's processes for good, so that a debugger can attach to them. They end with the tracer.
+// Permanently detaches from a node's processes, so that a debugger can attach. They still exit with the tracer.
 #pragma once
 #include <cinttypes>
 #include <sstream>
@@ -20,7 +20,7 @@ inline void leave_reservations_out_of_core(Thread& thread) {
     }
 }
 
-// Each thread stops where it is, and a call in which it waits is not carried out.
+// Each thread stops where it is, and its pending system call is not executed.
 // Returns a line for each thread: the real id of its process, and its own real and virtual ids.
 inline std::string release(Node& node) {
     end_killed_processes(node);

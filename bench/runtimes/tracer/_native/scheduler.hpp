@@ -1,4 +1,4 @@
-// Runs the threads of a node, one at a time. The seed chooses among those that can go on.
+// Runs a node's threads one at a time. The seed chooses among the runnable threads.
 #pragma once
 #include "call_log.hpp"
 #include "calls/cpuid.hpp"
@@ -9,13 +9,13 @@
 
 namespace tracer {
 
-constexpr int looks_per_turn = 1000;                   // looks at the clock without a stop, after which a thread yields
-constexpr Time longest_turn = millisecond;             // a thread that has made calls for so long gives way
-constexpr int stops_per_turn = 20'000;                 // the same for calls that take no time
-constexpr Time longest_file_turn = 100 * millisecond;  // about as long as so many calls on files really take
-constexpr Time time_slice = 500 * microsecond;         // a node gets no input for so long at most
+constexpr int looks_per_turn = 1000;                   // clock reads without a stop before a thread yields
+constexpr Time longest_turn = millisecond;             // a thread yields after making calls for this long
+constexpr int stops_per_turn = 20'000;                 // or after this many stops, for calls that take no time
+constexpr Time longest_file_turn = 100 * millisecond;  // roughly the real duration of that many file system calls
+constexpr Time time_slice = 500 * microsecond;         // the longest that a node runs without receiving input
 
-// .NET doubles a loop until the looks at the clock around it are more than a microsecond apart.
+// .NET keeps doubling a loop until the clock reads around it are more than a microsecond apart.
 constexpr int slowdown_in_loop = 11;
 
 // Only one thread runs at a time, and a switch is several times quicker within one processor. The bench chooses it.
@@ -28,7 +28,7 @@ inline void bind_to_processor(pid_t thread) {
     sched_setaffinity(thread, sizeof one, &one);
 }
 
-// Takes a step of a call. If the kernel would refuse the call, so does the tracer.
+// Run one step of a call's handler, and turn a `Refusal` into the call's error result.
 template <class Step>
 void attempt(Thread& thread, Step step) {
     try {
@@ -39,8 +39,8 @@ void attempt(Thread& thread, Step step) {
     }
 }
 
-// Python reads the clock at each lock that an import takes, and each virtual environment has imports of its own. So
-// these looks take no time, until the program waits or makes a call that imports do not make.
+// Python reads the clock for each import lock, and imports vary between virtual environments. Clock reads therefore
+// take no time until the program waits or makes a call that imports do not make.
 inline void note_loading(Thread& thread, const Call& call) {
     static const std::set<Word> of_imports = {SYS_set_tid_address, SYS_getrandom, SYS_futex, SYS_sysinfo};
     if (thread.process.is_loading && call.takes && !of_imports.count(thread.call())) thread.process.is_loading = false;
@@ -58,7 +58,7 @@ inline void handle_call(Thread& thread) {
     });
 }
 
-// A thread whose turn is over counts as one that polls. `stops` is how many it has had.
+// Preempt a thread, and count its turn as polling. `stops` is the number of ptrace stops in the turn.
 inline Wait& end_turn(Thread& thread, int stops) {
     thread.polling.spins += longest_turn / microsecond;
     return give_way(thread, "made system calls", stops > stops_per_turn ? longest_file_turn : 0);
@@ -88,7 +88,7 @@ inline void handle_stop(Thread& thread, int status, int stops, Time end) {
     }
 }
 
-// Lets a thread run to its next stop that counts, and returns its status. Returns nothing if it waits before that.
+// Run a thread to its next stop that counts for scheduling, and return the status; nullopt if it starts waiting first.
 inline std::optional<int> run_to_stop(Thread& thread) {
     std::optional<StallPoint> at_return = point_at_return(thread);
     isolation->finish_call(thread);
@@ -141,7 +141,7 @@ inline void run(Thread& thread) {
     call_monitor(thread);
 }
 
-// A thread that can go on, and the step that ends its wait.
+// A runnable thread, and the callback that ends its wait.
 struct Candidate {
     Thread* thread;
     Wait::Step Wait::* step;
@@ -193,7 +193,7 @@ inline std::vector<pollfd> poll_watches(const Node& node) {
 // The threads for which a signal is pending that they do not block.
 struct Signalled {
     std::set<const Thread*> threads;
-    const Thread* first = nullptr;  // Linux gives a signal for a whole process to its first thread, if it can
+    const Thread* first = nullptr;  // Linux prefers the main thread for a process-directed signal
 };
 
 inline Signalled find_signalled(Node& node) {
@@ -251,7 +251,7 @@ inline void jump_wall_clock(Node& node, Time wall_origin) {
     };
     for (Thread& thread : node.threads)
         if (thread.wait) move(thread.wait->deadline);
-    std::set<Timer*> timers;  // several descriptors may have the same
+    std::set<Timer*> timers;  // several descriptors may share a timer
     for (Process& process : node.processes) {
         for (auto& [id, timer] : process.timers) timers.insert(&timer);
         for (auto& [descriptor, timer] : process.timer_files) timers.insert(timer.get());
@@ -259,7 +259,7 @@ inline void jump_wall_clock(Node& node, Time wall_origin) {
     for (Timer* timer : timers) move(timer->due);
 }
 
-// Runs the node from `time` on, for one slice at most. Returns the time at which it wants to go on.
+// Run the node from `time` for at most one slice. Return the time at which it next needs to run.
 inline Time advance(Node& node, Time time, Time wall_origin) {
     jump_wall_clock(node, wall_origin);
     set_clocks(std::max(node.time, time), wall_origin);

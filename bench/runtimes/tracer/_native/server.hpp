@@ -1,4 +1,4 @@
-// Answers the requests of the bench, which come on standard input. loop/requests.hpp is the other side.
+// Serves the bench's requests from standard input. loop/requests.hpp is the other side.
 #pragma once
 #include "isolation/with_namespaces.hpp"
 #include "isolation/with_translation.hpp"
@@ -14,7 +14,7 @@ enum class Command : int64_t {
     listener, deliver, clear_memory, release, ask_at, end_stall, route_localhost, dial, other_sockets,
 };
 
-// It is followed by `size` bytes: words, each with a zero after it, or the input of the node.
+// Followed by `size` bytes: NUL-terminated arguments, or the node's input.
 struct Request {
     Command command;
     int64_t node, processor;
@@ -22,8 +22,8 @@ struct Request {
     Word seed, size;
 };
 
-// It is followed by the output, or by the words that answer a question, then by the remarks, one in each line, and
-// then by the numbers of the woken nodes. Questions (points.hpp) may come before it, each answered by a size and bytes.
+// Followed by the node's output or the request's result, the remarks (one per line), and the woken nodes' numbers.
+// Queries (points.hpp) may precede it; the bench replies to each with a size and that many bytes.
 struct Reply {
     Time time = 0, next = never;
     int64_t status = -1;
@@ -91,8 +91,7 @@ private:
         return words;
     }
 
-    // The words are the directory, the log, the host, the time of a look at the clock, the number of variables,
-    // the variables and the command.
+    // The words are: directory, log, host, clock read duration, variable count, the variables and the command.
     static Launch launch_of(const std::vector<std::string>& words) {
         auto variables = words.begin() + 5, command = variables + std::stoi(words.at(4));
         return {words[0], words[1], parse_address(words[2]), std::stoll(words[3]),

@@ -1,4 +1,4 @@
-// The space that files have on the disk already. A write to it succeeds even if the disk is full, as on ext4 and XFS.
+// Tracks the space already allocated to files. Writes to it succeed even on a full disk, as on ext4 and XFS.
 #pragma once
 #include "file_times.hpp"
 #include "pages.hpp"

@@ -1,5 +1,5 @@
 // A server's own folders for temporary files, runtime files and shared memory. Each is a new tmpfs over the real one.
-// What the user keeps there, such as a program or a virtual environment in /tmp, stays visible.
+// The user's files there, such as a program or a virtual environment in /tmp, stay visible.
 #pragma once
 #include <dirent.h>
 
@@ -41,7 +41,7 @@ inline bool is_lasting(const std::string& name) {
     return std::set<std::string>{"host", "media", "mount", "secrets", "wrappers"}.count(name);
 }
 
-// Makes the real entry `name` visible in the server's folder. Errors do not count: others may remove it meanwhile.
+// Expose the real entry `name` in the server's folder. Errors are ignored, because it may be removed concurrently.
 inline void show_entry(const Descriptor& real, const Descriptor& own, const std::string& name, Contents contents) {
     std::string from = path_in(real, name), to = path_in(own, name);
     struct stat entry;
@@ -69,7 +69,7 @@ inline void show_entry(const Descriptor& real, const Descriptor& own, const std:
 
 struct OwnFolders {
     std::vector<Descriptor> own_folders;
-    std::vector<Descriptor> folders_in_memory;  // those of them that a restart of the machine empties
+    std::vector<Descriptor> folders_in_memory;  // the subset that a reboot empties
 };
 
 // Moves the tracer to a new mount namespace with these folders.

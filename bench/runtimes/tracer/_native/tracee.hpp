@@ -1,4 +1,4 @@
-// Acts on a stopped thread: reads and writes its memory, and answers, changes or repeats its system call.
+// Acts on a stopped thread: reads and writes its memory, and completes, changes or retries its system call.
 #pragma once
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
@@ -13,7 +13,7 @@
 #include "isolation/isolation.hpp"
 #include "watchdog.hpp"
 
-// Calls that are younger than the headers with which wheels are built.
+// System calls that are newer than the headers used to build the wheels.
 #ifndef SYS_io_pgetevents
 #define SYS_io_pgetevents 333
 #endif
@@ -53,7 +53,7 @@
 
 namespace tracer {
 
-// A call has an argument that the kernel would refuse with this error.
+// Thrown by a handler to fail the thread's call with this errno.
 struct Refusal {
     int error;
 };
@@ -103,7 +103,7 @@ std::vector<Value> load_array(const Thread& thread, Word address, size_t count) 
     return values;
 }
 
-// A text that ends with a zero, or its first `most` bytes if it is longer.
+// Read a NUL-terminated string, truncated to `most` bytes.
 inline std::string load_text(const Thread& thread, Word address, size_t most = 256) {
     char text[PATH_MAX];
     iovec local{text, std::min(most, sizeof text)}, remote{reinterpret_cast<void*>(address), local.iov_len};
@@ -149,7 +149,7 @@ inline Descriptor copy_of(const Thread& thread, int descriptor) {
 inline void read_registers(Thread& thread) { trace(PTRACE_GETREGS, thread.id, 0, &thread.registers); }
 inline void set_registers(Thread& thread, const user_regs_struct& to) { trace(PTRACE_SETREGS, thread.id, 0, &to); }
 
-// Ends the call with this result. The kernel does not carry it out, unless it has already.
+// Set the call's result. The kernel skips the call, unless it has already executed it.
 inline void answer(Thread& thread, int64_t result) {
     user_regs_struct registers = thread.registers;
     registers.orig_rax = no_call;
@@ -157,14 +157,14 @@ inline void answer(Thread& thread, int64_t result) {
     set_registers(thread, registers);
 }
 
-// The result of a call that the kernel has carried out.
+// Return the result of a call that the kernel has executed.
 inline int64_t result_of(const Thread& thread) {
     user_regs_struct registers;
     trace(PTRACE_GETREGS, thread.id, 0, &registers);
     return registers.rax;
 }
 
-// Has the thread make the same call again when it goes on.
+// Make the thread retry its call when it resumes.
 inline void repeat(Thread& thread) {
     thread.registers.rip -= call_length;
     answer(thread, thread.call());
@@ -186,8 +186,8 @@ struct Argument {
     Word value;
 };
 
-// Has the kernel carry out `call` in place of the thread's own, with some other arguments. It must not block.
-// Its result becomes that of the thread's call.
+// Execute `call` instead of the thread's own, overriding the given arguments. It must not block. Its result becomes the
+// result of the thread's call.
 inline int64_t execute(Thread& thread, Word call, std::initializer_list<Argument> arguments = {}) {
     user_regs_struct registers = thread.registers;
     bool differs = call != thread.call() || arguments.size();

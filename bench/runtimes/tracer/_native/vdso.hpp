@@ -1,5 +1,5 @@
-// A library that takes the place of the kernel's vDSO. Through it, all programs read virtual time without a stop,
-// static ones too. It lies in a segment of shared memory, before the page of the clock.
+// A replacement for the kernel's vDSO, through which all programs, even static ones, read virtual time without a ptrace
+// stop. It lives in a shared memory segment, just before the clock page.
 #pragma once
 #include <elf.h>
 #include <sys/shm.h>
@@ -149,7 +149,7 @@ inline Word shared_address(const void* field) {
     return vdso_address + offsetof(Vdso, page) + (static_cast<const char*>(field) - reinterpret_cast<char*>(page));
 }
 
-// The address at which programs have the instruction `syscall`.
+// The address of a `syscall` instruction in every program.
 inline Word vdso_call_address() { return vdso_address + offsetof(Vdso, code) + (vdso_call - vdso_code); }
 
 inline void write_headers(Vdso& vdso) {
@@ -198,7 +198,7 @@ inline void write_symbols(Vdso& vdso) {
     vdso.dynamic[8] = {DT_VERDEFNUM, {std::size(vdso.versions)}};
 }
 
-// Makes the segment, which the kernel removes when the last process that has it ends.
+// Create the segment, which the kernel removes when the last attached process exits.
 inline void make_vdso() {
     constexpr auto problem = "this machine forbids shared memory";
     vdso_segment = check(shmget(IPC_PRIVATE, sizeof(Vdso), 0700), problem);

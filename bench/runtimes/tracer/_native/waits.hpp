@@ -14,7 +14,7 @@ inline Wait::Step answering(int64_t result) {
     return [result](Thread& thread, Wait&) { answer(thread, result); };
 }
 
-// Begins the wait of a call that blocks. The caller fills in what ends it.
+// Start a blocking call's wait. The caller sets its wake-up conditions.
 inline Wait& block(Thread& thread, Deadline deadline = {}) {
     thread.polling = {};
     Wait& wait = thread.wait.emplace();
@@ -25,7 +25,7 @@ inline Wait& block(Thread& thread, Deadline deadline = {}) {
     return wait;
 }
 
-// Counts a call that gives up at once if there is nothing to do. Says whether the thread makes too many of them.
+// Count a non-blocking poll, and return whether the thread has made too many.
 inline bool is_spinning(Thread& thread) { return ++thread.polling.spins > free_spins; }
 
 // The thread has moved data, so its next pause is short again.
@@ -38,7 +38,7 @@ inline Time pause_after(int polls) {
     return std::min(shortest_pause << std::min(polls / spins_per_doubling, 16), longest_pause);
 }
 
-// Tells the user if pauses have become long enough to be the cause of a timeout. `loop` is what the thread does.
+// Warn once the pauses are long enough to cause a timeout. `loop` describes the thread's activity.
 inline void note_pause(Thread& thread, Time pause, const std::string& loop) {
     Time before = std::exchange(thread.polling.paused, thread.polling.paused + pause);
     if (before < notable_pauses && thread.polling.paused >= notable_pauses)
@@ -59,7 +59,7 @@ inline Wait& give_way(Thread& thread, const std::string& loop = "polled", Time l
     return wait;
 }
 
-// Ends a call for a signal that is pending. The kernel then runs the handler, and decides whether to call again.
+// Interrupt a call for a pending signal. The kernel then runs the handler, and decides whether to restart the call.
 inline void interrupt(Thread& thread, const Wait& wait) {
     if (thread.is_entering && wait.signal_mask)
         execute(thread, SYS_rt_sigsuspend, {{0, wait.signal_mask}, {1, sizeof(Word)}});

@@ -1,5 +1,5 @@
 // Takes control back from a thread that makes no traced call, because it spins on memory or blocks in the kernel.
-// Real time decides where it is interrupted, so such a run cannot be repeated exactly. spinning/ spares most loops that.
+// The interruption point depends on real time, so such a run is not reproducible. spinning/ avoids this for most loops.
 #pragma once
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
@@ -70,9 +70,9 @@ inline void force(Thread& thread, const std::string& reason) {
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
-// The real time that a thread has taken since its last stop that counts.
+// Tracks the real time that a thread has used since its last stop that counts for scheduling.
 struct Vigil {
-    Time next_look = never;  // when it has computed for so long, it is stopped for a look (spinning/idle_loops.hpp)
+    Time next_look = never;  // the CPU time after which to check for an idle loop (spinning/idle_loops.hpp)
     Time began = -1, slept = 0;
     bool is_forced = false;
 };
@@ -81,8 +81,8 @@ inline Time first_look(const Node& node) {
     return is_former ? never : node.has_idle_loops ? 5 * millisecond : 100 * millisecond;
 }
 
-// Waits until the thread stops, and returns its status. A busy machine uses up no patience: only the time counts in
-// which the thread computes or sleeps. If it has to be interrupted, as much virtual time has passed.
+// Wait until the thread stops, and return its status. Only computing and sleeping count toward the limit, so host load
+// does not trigger it. A forced interruption advances virtual time by about the limit.
 inline int watch(Thread& thread, Vigil& vigil) {
     Time limit = thread.node().was_forced ? watchdog_period : patience;
     auto& [next_look, began, slept, is_forced] = vigil;

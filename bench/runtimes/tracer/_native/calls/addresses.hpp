@@ -1,4 +1,4 @@
-// The addresses of sockets. The bench carries only IPv4, so each address of IPv6 that a machine has stands for one:
+// Socket addresses. The simulated network carries only IPv4, so each of a machine's IPv6 addresses maps to an IPv4 one:
 //
 //     ::  0.0.0.0        ::ffff:a.b.c.d  a.b.c.d        ::1  127.255.255.6
 //
@@ -13,7 +13,7 @@ namespace tracer {
 
 inline const uint32_t loopback_six = htonl(0x7fffff06);
 
-// The port is at the same place in the addresses of IPv4 and IPv6.
+// The port is at the same offset in IPv4 and IPv6 addresses.
 union Address {
     sockaddr_in6 six;
     sockaddr_in four;
@@ -66,7 +66,7 @@ inline Address address_of(Place place, int family) {
     return address;
 }
 
-// Refuses the other addresses of IPv6 with `error`.
+// Convert to an IPv4 address and port. Unsupported IPv6 addresses fail with `error`.
 inline Place place_of(const Address& address, int error = EADDRNOTAVAIL) {
     if (address.any.sa_family != AF_INET6) return {address.four.sin_addr.s_addr, address.four.sin_port};
     const in6_addr& six = address.six.sin6_addr;
@@ -75,7 +75,7 @@ inline Place place_of(const Address& address, int error = EADDRNOTAVAIL) {
     return {six.s6_addr32[3], address.six.sin6_port};
 }
 
-// "Any address" means the loopback of its family.
+// As a destination, the wildcard address means the loopback address of its family.
 inline Place destination(const Address& address, bool is_only_six) {
     Place place = place_of(address, ENETUNREACH);
     bool is_six = address.any.sa_family == AF_INET6 && !address.is_mapped();

@@ -18,7 +18,7 @@ inline AioContext& aio_context_of(Thread& thread) {
     return found->second;
 }
 
-// The id of a context is the address of a ring of events. libaio looks there first, and makes a call if it finds zeros.
+// A context id is the address of an event ring. libaio reads the ring first, and makes a system call if it is zeroed.
 inline void on_io_setup(Thread& thread) {
     if (load<Word>(thread, thread.argument(1)) || !uint32_t(thread.argument(0))) throw Refusal{EINVAL};
     constexpr Word flags = MAP_PRIVATE | MAP_ANONYMOUS;
@@ -56,7 +56,7 @@ inline std::vector<iovec> buffers_of(const Thread& thread, const iocb& request) 
     return {{reinterpret_cast<void*>(request.aio_buf), request.aio_nbytes}};
 }
 
-// The file without the program's flags, so that no buffer must be aligned, and no sync reaches the real disk.
+// Reopen the file without the program's flags, so that buffers need no alignment and no sync reaches the real disk.
 inline Descriptor reopened(const Channel& file, int access) {
     int descriptor = open(path_of(file.copy).c_str(), access | O_CLOEXEC);
     return Descriptor(check(descriptor, "a file of the program cannot be opened again"));
@@ -130,7 +130,7 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
             if (is_full) disk->want_name(file->status.st_ino);
             takes = sync_time(*disk);
             disk->moment = Moment::sync_start;
-            // It holds the file until the end, so that no other file gets the inode.
+            // Capturing `file` keeps it open, so that its inode is not reused before the sync completes.
             pending.finish = [disk, file, began = next_change()] {
                 disk->finish_sync(file->status.st_ino, S_ISDIR(file->status.st_mode), began);
                 disk->moment = Moment::sync_done;
@@ -142,7 +142,7 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
     context.pending.emplace(after(takes).time, std::move(pending));
 }
 
-// Whether the thread is held, or stops at a point, before it submits this request.
+// Whether the thread is delayed, or stops at a crash point, before it submits this request.
 inline bool waits_before(Thread& thread, Disk& disk, const iocb& request) {
     if (is_write(request) && is_held(thread, disk)) return true;
     Channel file(copy_of(thread, request.aio_fildes));
@@ -199,7 +199,7 @@ inline void answer_with_events(Thread& thread) {
     answer(thread, count);
 }
 
-// Answers io_getevents when enough requests are complete, or else at the deadline.
+// Return from io_getevents when enough requests are complete, or at the deadline.
 inline void await_aio_events(Thread& thread, Deadline deadline) {
     if (aio_context_of(thread).events.size() >= thread.argument(1)) return answer_with_events(thread);
     Wait& wait = block(thread);

@@ -1,7 +1,7 @@
 // Hides the `__pycache__` folders of a project from its servers, so that Python always compiles the project's modules.
 //
-// Compiling a module leaves another heap than loading its bytecode. Later objects then have other addresses, and these
-// decide the order of sets, such as the tasks in `asyncio.as_completed`. A run would change whenever a cache appears.
+// Compiling a module leaves a different heap than loading its bytecode. That shifts later objects' addresses, which
+// determine the order of sets, such as the tasks in `asyncio.as_completed`. A new cache would thus change the run.
 #pragma once
 #include "../namespaces.hpp"
 #include "../tracee.hpp"

@@ -1,4 +1,4 @@
-// Sleeps, and looks at the clock that do not go through the vDSO.
+// Sleeps, and clock reads that bypass the vDSO.
 #pragma once
 #include "../go_runtime.hpp"
 
@@ -6,7 +6,7 @@ namespace tracer {
 
 constexpr Time longest_nap = 2 * timer_slack;
 
-// A thread that takes one nap after another polls, and its naps grow as pauses do.
+// A nap is a very short sleep. Consecutive naps count as polling, and lengthen like polling pauses (waits.hpp).
 inline Wait& nap(Thread& thread, Deadline deadline) {
     Polling polling = std::move(thread.polling);
     Time span = std::max(deadline.left(), pause_after(++polling.naps));
@@ -16,7 +16,7 @@ inline Wait& nap(Thread& thread, Deadline deadline) {
     return wait;
 }
 
-// `remainder` is the address at which the program wants the time that is left after a signal.
+// `remainder` is the address that receives the remaining time if a signal interrupts the sleep.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
     bool is_nap = deadline.time > now() && deadline.left() < longest_nap;
     Wait& wait = is_monitor(thread, deadline) ? rest_monitor(thread)

@@ -1,4 +1,4 @@
-// TCP connections. Each leads to the bench, which moves its bytes in virtual time:
+// TCP connections. Each passes through the bench, which moves its bytes in virtual time:
 //
 //     the caller's endpoint <-> near end   (the bench)   far end <-> the accepted endpoint
 //
@@ -10,12 +10,12 @@
 namespace tracer {
 
 struct Dialled {
-    uint32_t host;  // the machine that is called
+    uint32_t host;  // the destination machine
     Place from, to;
 };
 
-inline std::map<uint32_t, Dialled> dialled;            // by the numbers of their far ends, until they are accepted
-inline std::unordered_map<uint32_t, Endpoint*> joined;  // by the numbers of the bench's ends
+inline std::map<uint32_t, Dialled> dialled;            // not yet accepted, by far end number
+inline std::unordered_map<uint32_t, Endpoint*> joined;  // by the bench's end number
 
 inline void make_endpoint(Thread& thread) {
     if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw Refusal{EPROTONOSUPPORT};
@@ -30,9 +30,9 @@ inline void join(Endpoint& end, uint32_t number, State state) {
     note_options(end);
 }
 
-// The requests of the bench
+// Requests from the bench
 
-// The local address of the listener that gets this far end; "" if there is none.
+// Return the Unix address of the listener for this far end; "" if there is none.
 inline std::string listener_for(uint32_t far_end) {
     const Dialled& call = dialled.at(far_end);
     const Endpoint* listener = listener_at(call.host, call.to);
@@ -40,7 +40,7 @@ inline std::string listener_for(uint32_t far_end) {
     return listener ? LocalAddress(listener->name).path() : "";
 }
 
-// Invalid if the process has ended or closed the descriptor.
+// Copy the holder's descriptor. The result is invalid if the process has exited or closed it.
 inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes) {
     try {
         for (auto& [number, node] : nodes)
@@ -52,7 +52,7 @@ inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes)
     return {};
 }
 
-// The bench is about to close this end. If a byte is unread there, poll and epoll report an error to the program.
+// Prepare a reset before the bench closes this end. Leaving an unread byte there makes poll and epoll report an error.
 inline void note_reset(uint32_t number, int error, const std::map<int64_t, Node>& nodes) {
     resets[number] = error;
     auto found = joined.find(number);
@@ -78,7 +78,7 @@ inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
     return accepted;
 }
 
-// The socket gets a filler, so that it is not writable until the bench reads that: then the handshake has ended.
+// Start a connection. Filler bytes keep the socket unwritable until the bench reads them to complete the handshake.
 inline void dial(Thread& thread, Channel& socket, Endpoint& end, const Address& wanted) {
     static const std::string filler(send_buffer / 4 + 1, 0);
     uint32_t host = thread.process.host;
@@ -113,7 +113,7 @@ inline void dial_for_bench(uint32_t host, Place to) {
     hand_over(bench, {Handover::connection, host, from.port, to, near_end}, {*far});
 }
 
-// A local socket can be connected only once. So the program gets a new one, with the same options and binding.
+// A Unix socket can be connected only once, so replace it with a new one that has the same options and binding.
 inline void renew(Thread& thread, Channel& socket, Endpoint& old) {
     replace_by_local_socket(thread, thread.argument(0), socket.copy);
     Endpoint& end = add_endpoint(thread, thread.argument(0));
@@ -122,7 +122,7 @@ inline void renew(Thread& thread, Channel& socket, Endpoint& old) {
     if (std::exchange(old.name, 0)) bind_to(thread.process.host, copy, end, old.own);
 }
 
-// `unfinished` is the error of a call that does not wait for the end of the handshake.
+// `unfinished` is the errno for a call that returns before the handshake completes.
 inline void await_handshake(Thread& thread, Channel& socket, int unfinished) {
     if (!may_block(thread, socket)) throw Refusal{unfinished};
     Wait& wait = block(thread, socket.deadline(POLLOUT));
@@ -131,8 +131,7 @@ inline void await_handshake(Thread& thread, Channel& socket, int unfinished) {
     wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
 }
 
-// Takes the next step of a call that connects. Returns true if the connection is made; else the thread waits, and
-// repeats its call.
+// Advance a connecting call. Return true once connected; otherwise the thread retries its call, usually after a wait.
 inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, const Address& to) {
     update(socket, end);
     if (end.state == State::connecting) {
@@ -193,7 +192,7 @@ inline void name_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     answer(thread, 0);
 }
 
-// The local socket does the rest: it wakes the threads that wait for it.
+// The underlying Unix socket does the rest, including waking the threads that wait on it.
 inline void shut_down_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     unsigned how = thread.argument(1);
     if (how > SHUT_RDWR) throw Refusal{EINVAL};
@@ -210,7 +209,7 @@ inline void shut_down_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
 
 // Read and write
 
-// Data that came before a reset are read first. TCP names no sender, but a local socket would.
+// Data received before a reset is read first. Unlike a Unix socket, TCP must report no sender address.
 inline void receive(Thread& thread, const Channel& socket, Endpoint& end) {
     update(socket, end);
     if (end.error && !unread_bytes(socket.copy)) throw Refusal{take_error(socket, end)};
@@ -231,7 +230,7 @@ inline void read_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     thread.wait->ready = [&end](Thread& thread, Wait&) { receive(thread, Channel(thread), end); };
 }
 
-// TCP ignores the address of a receiver, and a local socket would refuse it.
+// TCP ignores a destination address, whereas a Unix socket would reject it.
 inline void send_without_receiver(Thread& thread, socklen_t size) {
     if (thread.call() == SYS_sendto) return void(execute(thread, SYS_sendto, {{4, 0}, {5, 0}}));
     Word field = thread.argument(1) + offsetof(msghdr, msg_namelen);
@@ -265,7 +264,7 @@ inline void write_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     if (!thread.wait->expired) thread.wait->expired = answering(-EAGAIN);
 }
 
-// ioctl, where it asks for an address of an interface. Only the sockets of IP answer that.
+// Handle the interface address ioctls, which only IP sockets support.
 inline void ask_interface(Thread& thread, Channel&, Endpoint&) {
     enter_network(thread.process.host);
     Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));

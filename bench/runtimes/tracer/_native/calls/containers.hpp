@@ -1,7 +1,7 @@
-// Containers without root. A program enters one by calling chroot on a file that lists the container's mounts, as in
-// `unshare --map-root-user --root FILE`. From then on it may take any user's id, and give files to any user.
+// Rootless containers. A program enters one by calling chroot on a file that lists the container's mounts, as in
+// `unshare --map-root-user --root FILE`. It may then switch to any user id, and chown files to any user.
 //
-// The file has four texts for each mount, each ended by a zero: kind, name, source and target. The kinds are:
+// The file has four NUL-terminated strings per mount: kind, name, source and target. The kinds are:
 //   bind         the source
 //   readonly     the source and the mounts below it, which cannot be changed
 //   copy         a folder whose changes stay in memory; all mounts with the same name show the same changes
@@ -132,7 +132,7 @@ inline bool opens_output_of_container(Thread& thread) {
     return true;
 }
 
-// The calls on users and groups are answered as fakeroot answers them: the kernel knows only the caller.
+// User and group calls are emulated as in fakeroot: the kernel knows only the calling user.
 
 inline bool is_about_users(Word call) {
     static const std::set<Word> all = {SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_getuid, SYS_geteuid, SYS_getresuid};
@@ -164,7 +164,7 @@ inline void pretend_id(Thread& thread) {
     answer(thread, 0);
 }
 
-// The owner that chown has given to a file. Without one, the caller's files belong to whoever looks at them.
+// Report the owner set by chown. By default, the calling user's files appear to belong to the querying process.
 inline void show_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
     if (!process.container || user) return;
     auto found = file_times.find(inode);

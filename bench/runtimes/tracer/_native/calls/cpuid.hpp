@@ -1,5 +1,5 @@
-// The instruction cpuid. Where the processor can, it raises SIGSEGV (address_space.hpp), and the tracer answers.
-// Programs then do not learn on which core they run, and do without the instructions that no seed controls.
+// Emulates `cpuid`, which raises SIGSEGV on processors that can trap it (address_space.hpp). This hides the current
+// core and the nondeterministic instructions from programs.
 #pragma once
 #include <cpuid.h>
 
@@ -18,12 +18,12 @@ inline Identity shown_identity(uint32_t leaf, uint32_t subleaf) {
     __cpuid_count(leaf, subleaf, shown.eax, shown.ebx, shown.ecx, shown.edx);
     if (leaf == 1) shown.ebx &= ~core, shown.ecx &= ~rdrand;
     if (leaf == 7 && subleaf == 0) shown.ebx &= ~(rdseed | transactions), shown.ecx &= ~rdpid;
-    if (leaf == 0xb || leaf == 0x1f || leaf == 0x8000'0026) shown.edx = 0;  // the core again
-    if (leaf == 0x8000'001e) shown.eax = shown.ecx = 0, shown.ebx &= ~0xff;  // the same, as AMD has it
+    if (leaf == 0xb || leaf == 0x1f || leaf == 0x8000'0026) shown.edx = 0;  // the core id
+    if (leaf == 0x8000'001e) shown.eax = shown.ecx = 0, shown.ebx &= ~0xff;  // AMD's core id
     return shown;
 }
 
-// Says whether the refused instruction is cpuid.
+// Emulate the trapped instruction if it is `cpuid`, and return whether it was.
 inline bool answer_cpuid(Thread& thread, const std::string& code) {
     if (code.substr(0, 2) != "\x0f\xa2") return false;
     user_regs_struct& registers = thread.registers;

@@ -1,4 +1,4 @@
-// The instructions rdtsc and rdtscp. They raise SIGSEGV (launch.hpp), and get a counter of 1 GHz in virtual time.
+// Emulates `rdtsc` and `rdtscp`, which raise SIGSEGV (launch.hpp), with a 1 GHz counter in virtual time.
 #pragma once
 #include "../injection.hpp"
 #include "../vdso.hpp"
@@ -24,7 +24,7 @@ inline void restore_fault_action(Thread& thread) {
     trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
 }
 
-// The thread has stopped for SIGSEGV. Gives the first bytes of the instruction, if the processor has refused it.
+// After a SIGSEGV stop, return the instruction's first bytes if it caused a protection fault; otherwise "".
 inline std::string refused_instruction(Thread& thread) {
     siginfo_t signal;
     trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
@@ -33,14 +33,14 @@ inline std::string refused_instruction(Thread& thread) {
     return load_text(thread, thread.registers.rip, 3);
 }
 
-// The tracer has carried out the instruction, whose results are in `thread.registers`.
+// Step over an emulated instruction, whose results are in `thread.registers`.
 inline void skip_instruction(Thread& thread, int length) {
     thread.registers.rip += length;
     set_registers(thread, thread.registers);
     restore_fault_action(thread);
 }
 
-// Says whether the refused instruction is one of the two.
+// Emulate the trapped instruction if it is `rdtsc` or `rdtscp`, and return whether it was.
 inline bool answer_cycle_counter(Thread& thread, const std::string& code) {
     bool is_rdtscp = code == "\x0f\x01\xf9";
     if (!is_rdtscp && code.substr(0, 2) != "\x0f\x31") return false;

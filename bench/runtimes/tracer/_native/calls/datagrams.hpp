@@ -1,5 +1,5 @@
-// UDP. It has no timers, so the sockets stay the kernel's. The bench gets each datagram as a packet of IP, and has the
-// tracer deliver it later, or never.
+// UDP has no timers, so programs use real kernel sockets. The bench receives each datagram as an IP packet, and either
+// drops it or has the tracer deliver it later.
 #pragma once
 #include <netinet/ip.h>
 #include <netinet/udp.h>
@@ -19,7 +19,7 @@ inline void make_datagram_socket(Thread& thread) {
     if (descriptor >= 0) datagram_sockets.insert(inode_of(copy_of(thread, descriptor)));
 }
 
-// The own place of the socket with `getsockname`, or that of its peer with `getpeername`; zeros if it has none.
+// Return the socket's local (`getsockname`) or peer (`getpeername`) address; zeros if it has none.
 inline Place place_of(const Channel& socket, decltype(getsockname) ask) {
     Address address{};
     socklen_t size = sizeof address;
@@ -27,14 +27,14 @@ inline Place place_of(const Channel& socket, decltype(getsockname) ask) {
     return place_of(address);
 }
 
-// Binds a socket that is used before the program has bound it, as the kernel would. Returns its place.
+// Bind an unbound socket on first use, as the kernel would. Return its local address.
 inline Place bind_if_unbound(const Thread& thread, const Channel& socket) {
     if (!place_of(socket, getsockname).port)
         bind_in_turn(thread, socket, address_of({}, socket.option<int>(SO_DOMAIN)));
     return place_of(socket, getsockname);
 }
 
-// The tracer binds it, because an ordinary user's program may not have the low ports of its machine.
+// The tracer performs the bind, because an unprivileged program may not bind low ports.
 inline void bind_datagram_socket(Thread& thread, Channel& socket) {
     Address address = load_address(thread, socket.option<int>(SO_DOMAIN));
     if (!address.four.sin_port) {
@@ -51,7 +51,7 @@ inline void bind_datagram_socket(Thread& thread, Channel& socket) {
 
 inline void connect_datagram_socket(Thread& thread, Channel& socket) { bind_if_unbound(thread, socket); }
 
-// The headers have no checksums: the kernel fills in that of IP, and that of UDP is optional.
+// Checksums are left unset: the kernel fills in the IP checksum, and the UDP checksum is optional.
 inline std::string packet_of(Place from, Place to, const std::string& data) {
     struct {
         iphdr ip;
@@ -75,7 +75,7 @@ inline Descriptor raw_socket(int family, int protocol) {
                             "this machine or container forbids raw sockets in a namespace"));
 }
 
-// Sends a datagram with its header of UDP from ::1 to ::1. If no socket wants it, the kernel tells the sender.
+// Send a datagram, which includes its UDP header, from ::1 to ::1. The kernel reports a closed port to the sender.
 inline void deliver_by_ipv6(uint32_t host, Place from, Place to, const std::string& datagram) {
     Descriptor raw = raw_socket(AF_INET6, IPPROTO_UDP);
     int checksum = offsetof(udphdr, check);
@@ -85,7 +85,7 @@ inline void deliver_by_ipv6(uint32_t host, Place from, Place to, const std::stri
     sendto(*raw, datagram.data(), datagram.size(), MSG_DONTWAIT, &address.any, sizeof address);
 }
 
-// Puts a packet of IP into the network of a machine. Returns false instead if it is a datagram that no socket wants.
+// Inject an IP packet into a machine's network. Return false instead for an IPv4 datagram to a closed port.
 inline bool deliver(uint32_t host, const std::string& packet) {
     isolation->require_namespaces(name_of(host) + " was sent a UDP datagram");
     enter_network(host);
@@ -102,7 +102,7 @@ inline bool deliver(uint32_t host, const std::string& packet) {
     Descriptor& raw = hosts[host].raw_socket;
     if (!raw) raw = raw_socket(AF_INET, IPPROTO_RAW);
     mark_receiver(raw, host, from, to);
-    sendto(*raw, packet.data(), packet.size(), MSG_DONTWAIT, &address.any, sizeof address);  // UDP promises nothing
+    sendto(*raw, packet.data(), packet.size(), MSG_DONTWAIT, &address.any, sizeof address);  // best effort
     return true;
 }
 
@@ -110,7 +110,7 @@ inline bool is_for_many(uint32_t address) {
     return IN_MULTICAST(ntohl(address)) || address == INADDR_BROADCAST || address == inet_addr("198.19.255.255");
 }
 
-// A socket of IPv6 also takes an address of IPv4.
+// An IPv6 socket also accepts an IPv4 address.
 inline Place load_receiver(const Thread& thread, const Channel& socket, Word pointer) {
     int family = load<sa_family_t>(thread, pointer) == AF_INET ? AF_INET : socket.option<int>(SO_DOMAIN);
     int is_only_six = false;
@@ -123,7 +123,7 @@ inline Place load_receiver(const Thread& thread, const Channel& socket, Word poi
 inline size_t send_datagram(Thread& thread, const Channel& socket, Word receiver, const std::vector<iovec>& buffers) {
     Place to = receiver ? load_receiver(thread, socket, receiver) : place_of(socket, getpeername);
     if (!to.port) throw Refusal{receiver ? EINVAL : EDESTADDRREQ};
-    if (int error = socket.option<int>(SO_ERROR)) throw Refusal{error};  // an earlier datagram has found no socket
+    if (int error = socket.option<int>(SO_ERROR)) throw Refusal{error};  // an earlier datagram hit a closed port
     if (is_for_many(to.address))
         thread.node().remarks.insert("sent a datagram by multicast or broadcast, which is not simulated and is lost");
     Place from = source(thread.process.host, bind_if_unbound(thread, socket), to);
@@ -139,7 +139,7 @@ inline size_t send_message(Thread& thread, const Channel& socket, Word address) 
     return send_datagram(thread, socket, Word(message.msg_name), buffers);
 }
 
-// sendmmsg may send fewer messages than it was given, and does so when the bench has to take some first.
+// sendmmsg may send only some messages, and does so here when the socket to the bench is full.
 inline int send_messages(Thread& thread, const Channel& socket) {
     unsigned count = 0;
     for (; count < unsigned(thread.argument(2)) && is_ready(STDIN_FILENO, POLLOUT); count++) {

@@ -1,4 +1,4 @@
-// Follows timerfds and signalfds, in whose place a program has eventfds, as it copies and closes them.
+// Tracks emulated timerfds and signalfds, which are really eventfds, as a program duplicates and closes them.
 // Also drops the tracer's copies of the descriptors that are about to be closed.
 #pragma once
 #include "../tracee.hpp"

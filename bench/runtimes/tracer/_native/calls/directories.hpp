@@ -11,8 +11,8 @@ namespace tracer {
 
 constexpr off_t after_last_entry = INT32_MAX;  // every file system lets a directory be at this position
 
-// The records of all entries, by the positions that follow them. A position stays valid when other entries are removed.
-// None if the kernel refuses to list the directory.
+// Return each entry's record, keyed by the position after it, which stays valid when other entries are removed. The
+// result is empty if the kernel cannot list the directory.
 inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory) {
     std::multimap<off_t, std::string> entries;
     alignas(dirent64) static char block[1 << 15];

@@ -1,5 +1,5 @@
-// An endpoint is a local (AF_UNIX) socket that a program takes for one of TCP. The kernel's TCP has timers in real
-// time, and so does not repeat; local sockets have none. The tracer keeps what they lack: addresses, options, errors.
+// An endpoint is a Unix ("local") socket that emulates a TCP socket. Kernel TCP is nondeterministic because it has
+// real-time timers; Unix sockets have none. The tracer adds the missing addresses, options and errors.
 #pragma once
 #include <sys/un.h>
 
@@ -24,18 +24,18 @@ struct Endpoint {
     State state = State::closed;
     Place own, peer;
     Options options;
-    std::map<int, std::string> options_of_kernel;  // those that the local socket serves, as the program has set them
-    uint32_t name = 0;                             // the number in its local address, if it is bound
-    uint32_t end = 0;                              // the number of the bench's end to which it is or was joined
+    std::map<int, std::string> options_of_kernel;  // options passed through to the Unix socket
+    uint32_t name = 0;                             // the number in its `LocalAddress`, if bound
+    uint32_t end = 0;                              // the bench's connection end that it is or was joined to
     int64_t listening_node = 0;
-    bool owes_result = false;  // `connect` has begun, and no call of it has returned its result yet
+    bool owes_result = false;  // a `connect` has started, and no call has reported its result yet
     bool has_sent_fin = false;
-    int error = 0;  // the next call gets it
+    int error = 0;  // pending for the next call
 };
 
 inline std::unordered_map<ino_t, Endpoint> endpoints;
 
-// The errors with which the bench has reset connections, by the numbers of its ends. Local sockets have no call for it.
+// The errno of each connection that the bench has reset, by end number. Unix sockets cannot be reset directly.
 inline std::map<uint32_t, int> resets;
 
 inline Endpoint* endpoint_of(const Channel& socket) {
@@ -50,8 +50,8 @@ inline Endpoint& add_endpoint(const Thread& thread, int descriptor) {
     return endpoints[inode] = {inode, {thread.process.id, descriptor}};
 }
 
-// Finds out whether the handshake has ended, and whether the connection was reset. The bench refuses a connection by
-// closing its end without reading the filler (connections.hpp).
+// Detect a completed handshake or a reset. The bench refuses a connection by closing its end without reading the filler
+// (connections.hpp).
 inline void update(const Channel& socket, Endpoint& end) {
     if (auto reset = resets.extract(end.end)) end.error = reset.mapped();
     if (end.state != State::connecting || !socket.copy.is_ready(POLLOUT)) return;
@@ -79,7 +79,7 @@ inline int tcp_state(const Channel& socket, Endpoint& end) {
 
 // Local sockets
 
-// An abstract address, which is unique even without network namespaces. Only doors have one number on several hosts.
+// An abstract address, unique even without network namespaces. Only `Host::door` sockets share a number across hosts.
 struct LocalAddress {
     sa_family_t family = AF_UNIX;
     char prefix[38] = {};
@@ -106,7 +106,7 @@ inline bool give_name(const Descriptor& socket, uint32_t number, uint32_t host =
     return bind(*socket, LocalAddress(number, host).any(), sizeof(LocalAddress)) == 0;
 }
 
-// Where a packet comes from, also if its socket has no address.
+// Return a packet's source, choosing an address if its socket is not bound to one.
 inline Place source(uint32_t host, Place own, Place to) {
     bool is_six = to.address == loopback_six;
     if (own.address && (own.address == loopback_six) != is_six) throw Refusal{ENETUNREACH};

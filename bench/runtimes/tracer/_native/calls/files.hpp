@@ -1,4 +1,4 @@
-// Files are the kernel's, but their times are virtual, and so are some files of /proc.
+// Programs use real files, but timestamps and some /proc files are simulated.
 #pragma once
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -18,7 +18,7 @@ namespace tracer {
 
 constexpr Time ancient = 1'000'000'000 * second;  // the time of pipes, devices and unchanged directories
 
-// When the workspace was made, in real time; or else when this was first asked.
+// The workspace's real creation time or, if that is unavailable, the time of the first call.
 inline Time start_of_run() {
     static const Time start = [] {
         timespec present;
@@ -45,8 +45,8 @@ inline ShownTimes shown_times(mode_t mode, Inode inode, timespec really_modified
     return {modified, times.accessed ? to_timespec(*times.accessed) : modified};
 }
 
-// A thread that looks at the same few paths a thousand times waits for a file. Says whether it is paused for that; it
-// then repeats its call. Otherwise calls on files take no time.
+// Detect polling for a file: over 1,000 accesses to the same few paths. Return whether the thread was paused, in which
+// case it retries its call. Otherwise these calls take no time.
 inline bool is_paused_at(Thread& thread, const std::string& path) {
     constexpr size_t few_paths = 8;
     constexpr int free_looks = 1000;
@@ -82,7 +82,7 @@ inline bool is_fstat(const Thread& thread) {
     return may_be && !load<char>(thread, thread.argument(1));
 }
 
-// stat, lstat, fstat and newfstatat. The tracer answers fstat by itself, which spares a second stop.
+// stat, lstat, fstat and newfstatat. The tracer performs fstat itself, which saves a second ptrace stop.
 inline void on_stat(Thread& thread) {
     Word address = thread.argument(thread.call() == SYS_newfstatat ? 2 : 1);
     struct stat file;
@@ -133,7 +133,7 @@ inline void on_utimensat(Thread& thread) {
     times_of(file).modified = chosen(given[1], before.modified);
 }
 
-// statfs and fstatfs. The real free space changes with all else that happens on the machine.
+// statfs and fstatfs. Report fixed sizes, because the real free space depends on other activity on the host.
 inline void on_statfs(Thread& thread) {
     if (execute(thread, thread.call()) < 0) return;
     auto disk = load<struct statfs>(thread, thread.argument(1));
@@ -143,7 +143,7 @@ inline void on_statfs(Thread& thread) {
     store(thread, thread.argument(1), disk);
 }
 
-// Opens a file that has this text in place of the one that the argument `place` names.
+// Redirect an open, whose path is argument number `place`, to a temporary file containing `text`.
 inline void open_text(Thread& thread, int place, const std::string& text) {
     std::string path = isolation->real_path(no_host, own_files) + "/text";
     check(write_file(path, text) ? 0 : -1, "a file of /proc cannot be simulated");
@@ -157,7 +157,7 @@ inline void open_text(Thread& thread, int place, const std::string& text) {
 inline void on_open(Thread& thread, const std::string& path) {
     int place = thread.call() == SYS_openat ? 1 : 0;
     if (is_paused_at(thread, path)) return;
-    // libuuid would carry its counter from one run to the next. Without this file it draws one, from the seed.
+    // libuuid would carry its counter between runs. Without this file, it picks a seeded random one.
     if (path == "/var/lib/libuuid/clock.txt") throw Refusal{ENOENT};
     if (!(thread.argument(place + 1) & O_CREAT) && is_hidden_bytecode(thread, path)) throw Refusal{ENOENT};
     if (auto text = stand_in(thread, path)) return open_text(thread, place, *text);
@@ -168,7 +168,7 @@ inline void on_open(Thread& thread, const std::string& path) {
     const Copy& file = kept_copy_of(thread, descriptor);
     if (file.status.st_size) return;
     note_change(file.status);
-    // ext4 writes a truncated file to the real disk at its next close. A close of the empty file spares that.
+    // ext4 flushes a truncated file at its next close. Closing it while it is still empty avoids that cost.
     if (thread.argument(place + 1) & O_TRUNC && S_ISREG(file.status.st_mode)) reader_of(*file.descriptor);
 }
 

@@ -7,10 +7,10 @@
 namespace tracer {
 
 constexpr Word page_size = 4096;
-constexpr Word wakes_per_switch = 4;  // after one of so many wakes, the woken thread may overtake the waker
+constexpr Word wakes_per_switch = 4;  // after one in this many wakes, the woken thread may overtake the waker
 
-// The threads that wait for this futex, the earliest first. Another process may have shared memory at another
-// address, so there the same place in any page counts.
+// Return this futex's waiters, earliest first. Another process may map shared memory at a different address, so its
+// waiters match by page offset.
 inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
     std::vector<Thread*> found;
     for (Thread& thread : process.node.threads) {
@@ -25,7 +25,7 @@ inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
     return found;
 }
 
-// Waiters in other processes are all woken: the memory may not be shared after all, and a needless wake is allowed.
+// Wake all matching waiters in other processes: the memory may not really be shared, and spurious wakes are allowed.
 inline int wake(const Process& process, Futex futex, int most) {
     int count = 0;
     for (Thread* thread : waiters(process, futex)) {
@@ -37,11 +37,11 @@ inline int wake(const Process& process, Futex futex, int most) {
     return count;
 }
 
-// The shared futexes that were woken in this slice: the machine, and the place in the page. An adapter is another node
-// than its server, but on the same machine, and may share memory with it, as the tools of Corosync do.
+// The shared futexes woken in this slice, as (host, page offset). An adapter is a separate node on its server's host,
+// and may share memory with the server, as Corosync's tools do.
 inline std::set<std::pair<uint32_t, Word>> shared_wakes;
 
-// Lets those wakes reach another node, and says whether any has.
+// Apply `shared_wakes` to another node, and return whether any thread was woken.
 inline bool pass_on_wakes(Node& other) {
     bool has_woken = false;
     for (Thread& thread : other.threads) {

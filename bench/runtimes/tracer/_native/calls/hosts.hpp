@@ -16,7 +16,7 @@ struct HostName {
 
 inline std::vector<HostName> host_names;
 
-// The address in the byte order of the network; 0 if the text is none.
+// Return the address in network byte order; 0 if the text is invalid.
 inline uint32_t parse_address(const std::string& text) {
     in_addr address{};
     inet_pton(AF_INET, text.c_str(), &address);
@@ -32,7 +32,7 @@ inline std::string name_of(uint32_t host) {
     return host ? inet_ntoa({host}) : "localhost";
 }
 
-// Docker gives the replicas of a service in a new order each time, and most programs take the first.
+// Docker shuffles a service's replicas in each lookup, and most programs take the first.
 inline std::vector<HostName> with_shuffled_replicas(std::vector<HostName> names, Random& random) {
     for (size_t place = 0; place < names.size(); place++) {
         std::vector<size_t> same;
@@ -43,8 +43,7 @@ inline std::vector<HostName> with_shuffled_replicas(std::vector<HostName> names,
     return names;
 }
 
-// The text of the file at this path, if it is one by which programs resolve names. Only containers have a name server
-// (../../name_server.py).
+// Return the simulated content if `path` configures name resolution. Only containers use DNS (../../name_server.py).
 inline std::optional<std::string> resolver_file(const Process& process, std::string_view path) {
     if (!process.host) return std::nullopt;
     bool has_dns = process.container && !is_former;
@@ -69,8 +68,8 @@ inline void on_uname(Thread& thread) {
     answer(thread, 0);
 }
 
-// A process of a client's machine moves to another machine by taking that machine's address for its host name. It must
-// have one thread. The programs that it starts are there too, and lack its capabilities.
+// A single-threaded client process moves to another machine by setting its host name to that machine's address. The
+// programs that it starts run there too, without its capabilities.
 inline void on_sethostname(Thread& thread) {
     auto name = load_array<char>(thread, thread.argument(0), thread.argument(1));
     uint32_t address = parse_address({name.begin(), name.end()});

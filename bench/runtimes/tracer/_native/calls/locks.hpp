@@ -1,4 +1,4 @@
-// Locks on files. One that another process holds is tried again and again.
+// File locks. A blocking request is retried periodically while another process holds the lock.
 #pragma once
 #include <sys/file.h>
 

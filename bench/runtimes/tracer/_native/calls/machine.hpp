@@ -55,8 +55,8 @@ inline void on_open_files_limit(Thread& thread) {
     answer(thread, 0);
 }
 
-// The tracer reserves gigabytes of addresses in each program, so a limit on these would refuse its first allocation.
-// It is accepted, and has no effect.
+// RLIMIT_AS is accepted but ignored: the tracer reserves gigabytes of address space in each program, so the limit would
+// fail its first allocation.
 inline void on_limit(Thread& thread) {
     bool is_prlimit = thread.call() == SYS_prlimit64;
     if (int(thread.argument(is_prlimit)) == RLIMIT_NOFILE) return on_open_files_limit(thread);

@@ -5,7 +5,7 @@
 
 namespace tracer {
 
-// The threads that wait until a named pipe is opened for reading, or for writing. Each waits for one of these to close.
+// Wake-up descriptors for threads that wait for a FIFO to be opened in a given mode. Closing one wakes its thread.
 inline std::map<std::pair<Inode, int>, std::vector<Descriptor>> awaited_openings;
 
 // Other pipes have paths too, such as /dev/stdout, but opening those never waits.
@@ -31,7 +31,7 @@ inline void await_other_end(Thread& thread, Inode pipe, int mode, Word descripto
     };
 }
 
-// Carries out open or openat if its path is that of a named pipe, and says whether it is.
+// Perform an open or openat if it names a FIFO, and return whether it does.
 inline bool opens_named_pipe(Thread& thread, const std::string& given) {
     if (thread.call() == SYS_creat) return false;
     PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
@@ -41,7 +41,7 @@ inline bool opens_named_pipe(Thread& thread, const std::string& given) {
     if (flags & O_PATH || stat(path.c_str(), &file) < 0 || !is_named_pipe(file)) return false;
     bool may_wait = !(flags & O_NONBLOCK) && mode != O_RDWR;
     int descriptor;
-    {  // Without a reader, the kernel refuses a writer that does not wait.
+    {  // A non-blocking open for writing fails without a reader.
         Descriptor reader(may_wait && mode == O_WRONLY ? open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1);
         descriptor = execute(thread, thread.call(), {{places.path + 1, Word(flags | O_NONBLOCK)}});
     }

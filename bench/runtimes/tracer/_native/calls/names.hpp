@@ -1,5 +1,5 @@
-// Calls that make, move and remove names of files. The disk notes what each name stood for before and after the call.
-// So a call that fails, or that exchanges two files, needs no rule of its own.
+// Calls that create, rename and remove directory entries. The disk records each entry's inode before and after the
+// call, so failed calls and atomic exchanges need no special handling.
 #pragma once
 #include "writes.hpp"
 
@@ -8,12 +8,12 @@ namespace tracer {
 constexpr int no_place = -1;
 constexpr size_t directory_weight = 1 << 20;  // so that the tracer holds few descriptors of removed directories
 
-// The arguments that hold a path, and the descriptor of the directory at which it begins.
+// The argument indices of a path and of the directory descriptor that it is relative to.
 struct PathArguments {
     int path, directory = no_place;
 };
 
-// A path as the tracer can open it.
+// Convert a thread's path to one that the tracer can open.
 inline std::string path_for_tracer(const Thread& thread, PathArguments places, const std::string& path) {
     constexpr std::string_view self = "/proc/self";
     std::string process = "/proc/" + std::to_string(thread.id);
@@ -69,7 +69,7 @@ struct Name {
     }
 };
 
-// Keeps the file or directory that is about to lose this name. Returns false if that is not possible.
+// Preserve the file or directory that is about to be unlinked. Return false if that fails.
 inline bool keep_removed(const Name& name, Word change, Names& names) {
     if (!name.before.st_ino) return true;
     if (S_ISDIR(name.before.st_mode)) {
@@ -83,7 +83,7 @@ inline bool keep_removed(const Name& name, Word change, Names& names) {
     return true;
 }
 
-// Carries out a call that changes names, and notes the times of their directories, and of what it has made.
+// Perform the call, and update the timestamps of the parent directories and of any new directory or symbolic link.
 inline void execute_naming(Thread& thread, const Name& target, const Name* source) {
     Word call = thread.call();
     if (execute(thread, call) < 0) return;
@@ -93,7 +93,7 @@ inline void execute_naming(Thread& thread, const Name& target, const Name* sourc
         note_birth(*target.directory, target.name.c_str());
 }
 
-// A call that will fail, such as the removal of a file that is not there, has no point.
+// A call that will fail, such as removing a missing file, is not a crash point.
 inline bool stops_before_naming(Thread& thread, const Name& target, const Name* source = nullptr) {
     Disk& disk = *target.disk;
     std::string path = path_on(disk, target.directory, target.name);
@@ -105,7 +105,7 @@ inline bool stops_before_naming(Thread& thread, const Name& target, const Name* 
     return removes == bool(target.before.st_ino) && stops_at_point(thread, disk, removes ? "remove" : "create", path);
 }
 
-// Carries out a call that changes the name `target`, and for a rename also `source`.
+// Perform and record a call that changes the entry `target`, and for a rename also `source`.
 inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;  // the call fails
     if (source && source->disk != target.disk) {  // a file enters or leaves the disk
@@ -139,7 +139,7 @@ inline auto renaming(PathArguments source, PathArguments target) {
     };
 }
 
-// Notes that a call is about to set the size of the file at this path. Returns false if the thread is held first.
+// Record an imminent size change of the file at this path. Return false if the thread must wait first.
 inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
     Descriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));
     Disk* disk = disk_with(file);
@@ -154,7 +154,7 @@ inline void on_truncate(Thread& thread) {
     if (int64_t(thread.argument(1)) >= 0) truncate_path(thread, load_path(thread, {0}), thread.argument(1));
 }
 
-// open, openat and creat, which may make a file or empty it.
+// open, openat and creat, which may create or truncate a file.
 inline void on_open_or_create(Thread& thread, const std::string& given) {
     bool is_creat = thread.call() == SYS_creat;
     PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};

@@ -1,5 +1,5 @@
-// Gives each call on a descriptor to the handler for its kind. A process that has an address gets simulated TCP and
-// UDP, and no VSOCK, which would lead out of the run. The sockets of other processes are the kernel's.
+// Dispatches calls by descriptor type. A process with an address gets simulated TCP and UDP, and no VSOCK, which would
+// lead out of the run. Other processes use the kernel's sockets.
 #pragma once
 #include "connections.hpp"
 #include "datagrams.hpp"
@@ -10,7 +10,7 @@ namespace tracer {
 inline void on_socket(Thread& thread) {
     int family = thread.argument(0), type = thread.argument(1) & ~(SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (!thread.process.host) return;
-    // Without the kernel's list of sockets, `ss` reads those of socket_tables.hpp.
+    // Without socket diagnostics, `ss` falls back to the files in socket_tables.hpp.
     if (family == AF_NETLINK && int(thread.argument(2)) == NETLINK_SOCK_DIAG) throw Refusal{EPROTONOSUPPORT};
     if (family == AF_VSOCK || (family == AF_INET6 && is_former)) throw Refusal{EAFNOSUPPORT};
     if (family != AF_INET && family != AF_INET6) return;
@@ -18,7 +18,7 @@ inline void on_socket(Thread& thread) {
     if (type == SOCK_DGRAM) make_datagram_socket(thread);
 }
 
-// The handlers of a call whose first argument is a descriptor. Without one for its kind, the kernel has the call.
+// The handlers for a call whose first argument is a descriptor. A null handler leaves the call to the kernel.
 struct ByKind {
     void (*tcp)(Thread&, Channel&, Endpoint&);
     void (*udp)(Thread&, Channel&) = nullptr;

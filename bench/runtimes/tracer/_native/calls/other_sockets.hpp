@@ -33,7 +33,7 @@ inline void note_unix_connection(const Thread& thread, pid_t listener) {
         add_unix_path(thread, other_sockets[thread.node().number].unix_peers);
 }
 
-// Entries such as "udp 0.0.0.0:7000", each with a zero after it.
+// Return NUL-terminated entries such as "udp 0.0.0.0:7000".
 inline std::string encode_other_sockets(int64_t node) {
     const OtherSockets& sockets = other_sockets[node];
     std::string entries;

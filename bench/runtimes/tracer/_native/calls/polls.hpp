@@ -1,4 +1,4 @@
-// epoll, poll and select. The tracer waits on copies of the descriptors, and then the kernel gives the answer.
+// epoll, poll and select. The tracer waits on copies of the descriptors, and the kernel then produces the result.
 #pragma once
 #include "../vdso.hpp"
 #include "../waits.hpp"
@@ -10,7 +10,7 @@ inline Time from_milliseconds(int timeout) { return timeout < 0 ? never : timeou
 // Whether the call can go to the kernel as it is, because it does not wait.
 inline bool returns_at_once(Thread& thread, Time timeout) { return timeout == 0 && !is_spinning(thread); }
 
-// `finish` makes the call without a timeout. `signal_mask` is the address of the mask that holds meanwhile.
+// `finish` performs the call without blocking. `signal_mask` is the address of the mask that applies during the wait.
 inline Wait& await_events(Thread& thread, std::vector<Watch> watches, Time timeout, Word signal_mask,
                           Wait::Step finish) {
     Wait& wait = timeout ? block(thread, after(timeout)) : give_way(thread);
@@ -23,7 +23,7 @@ inline Wait& await_events(Thread& thread, std::vector<Watch> watches, Time timeo
     return wait;
 }
 
-// The same for a call whose argument `place` points to its timeout, where the program gets the time that is left.
+// Like `await_events`, where argument number `place` points to a timeout that receives the remaining time.
 template <class Value>
 void await_with_time_left(Thread& thread, std::vector<Watch> watches, Word signal_mask, int place,
                           Value (*convert)(Time)) {

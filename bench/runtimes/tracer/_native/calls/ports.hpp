@@ -41,7 +41,7 @@ inline uint32_t localhost_owner(uint16_t port) {
     return found == localhost_owners.end() ? 0 : found->second;
 }
 
-// The place at which a connection from this machine arrives.
+// Return the actual destination of a connection from `host`, after applying `localhost_owners`.
 inline Place routed(uint32_t host, Place to) {
     uint32_t owner = is_loopback(to.address) ? localhost_owner(to.port) : 0;
     return owner && owner != host ? Place{owner, to.port} : to;
@@ -50,7 +50,7 @@ inline Place routed(uint32_t host, Place to) {
 // How connections have used each port. Only the bench knows whether any of them is still open, or in TIME_WAIT.
 inline std::map<Port, std::set<Use>> uses_by_connections;
 
-// The tracer does not see a socket close, but its local address is then free.
+// Return the open sockets bound to a port. A close is detected by the socket's Unix address becoming free.
 inline std::vector<Endpoint*>& bound_to(Port port) {
     auto is_gone = [&](const Endpoint* end) { return !end->name || give_name(local_socket(port.first), end->name); };
     std::vector<Endpoint*>& ends = bindings[port];
@@ -117,7 +117,7 @@ inline void bind_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     answer(thread, 0);
 }
 
-// The queue is as long as it may be.
+// The requested backlog is ignored, and the maximum is used.
 inline void listen_at_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     uint32_t host = thread.process.host;
     if (end.end) throw Refusal{EINVAL};
@@ -129,8 +129,7 @@ inline void listen_at_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     answer(thread, 0);
 }
 
-// A listener at the address comes before one at any address. Listeners that share a port get the callers by a
-// hash, as on Linux.
+// An exact address match takes precedence over a wildcard. Listeners that share a port are chosen by hash, as on Linux.
 inline const Endpoint* listener_at(uint32_t host, Place place) {
     static Word turn = 0;
     for (uint32_t address : {uint32_t(place.address), uint32_t(INADDR_ANY)}) {
@@ -154,7 +153,7 @@ inline std::string reached_at(const Endpoint& end) {
     return address + ":" + std::to_string(ntohs(end.own.port));
 }
 
-// Places such as "0.0.0.0:80".
+// Return the node's listening addresses, such as "0.0.0.0:80".
 inline std::set<std::string> listening(const Node& node) {
     auto is_wanted = [&](const Endpoint* end) {
         return end->state == State::listening && end->listening_node == node.number;

@@ -1,4 +1,4 @@
-// The files of /proc that differ from run to run or from machine to machine, as programs see them here.
+// Simulates the /proc files that would differ between runs or hosts.
 #pragma once
 #include <cstdio>
 #include <sstream>
@@ -13,7 +13,7 @@ namespace tracer {
 
 inline bool begins_with(std::string_view text, std::string_view start) { return text.substr(0, start.size()) == start; }
 
-// The first paragraph of a file, with only those lines that begin in one of these ways.
+// Return the lines in a file's first paragraph that start with one of these prefixes.
 inline std::string lines_of(const std::string& path, std::initializer_list<std::string_view> starts) {
     std::istringstream text(read_file(path));
     std::string kept;
@@ -23,9 +23,8 @@ inline std::string lines_of(const std::string& path, std::initializer_list<std::
     return kept;
 }
 
-// Programs such as Valkey read the cycle counter instead of the clock, if the flags promise that its rate is constant.
-// Here each reading of the counter is a stop, and a reading of the clock is not. So those flags are left out, and
-// so are those of the random instructions (cpuid.hpp).
+// Programs such as Valkey prefer the cycle counter to the clock if the flags promise a constant rate. Here each counter
+// read costs a ptrace stop, so those flags are hidden, along with the random number instructions (cpuid.hpp).
 inline std::string cpuinfo() {
     std::string model = lines_of("/proc/cpuinfo", {"vendor_id", "cpu family", "model", "flags"}), text;
     for (std::string flag : {" constant_tsc", " nonstop_tsc", " rdrand", " rdseed"})
@@ -100,7 +99,7 @@ inline std::string limits(const Process& process) {
            lines_of(path, {"Max address space"});
 }
 
-// The folder /proc/net is that of the tracer's namespace, but a few of its files count for the whole machine.
+// /proc/net is private to the network namespace, but a few of its files have host-wide counters.
 inline std::optional<std::string> network_file(std::string_view name) {
     if (name == "sockstat") return "sockets: used 0\n";
     if (name == "softnet_stat" || name == "protocols" || begins_with(name, "stat/")) return "";
@@ -130,7 +129,7 @@ inline std::optional<std::string> process_file(const Process& process, const std
     return begins_with(name, "net/") ? network_file(name.substr(4)) : std::nullopt;
 }
 
-// The settings of the kernel stay real, except those that count, or that follow from the size of the machine.
+// Kernel settings keep their real values, except for counters and values that depend on the host.
 inline std::optional<std::string> kernel_setting(const Thread& thread, std::string_view name) {
     static const std::map<std::string_view, std::string> fixed = {
         {"fs/aio-nr", "0"},
@@ -154,7 +153,7 @@ inline std::optional<std::string> kernel_setting(const Thread& thread, std::stri
     return found == fixed.end() ? std::nullopt : std::optional(found->second + "\n");
 }
 
-// All files about the machine that are not named here are empty, as on one without devices.
+// Machine-wide files not listed here are empty, as on a machine without devices.
 inline std::optional<std::string> machine_file(const std::string& name) {
     if (name == "cpuinfo") return cpuinfo();
     if (name == "stat") return machine_stat();
@@ -167,7 +166,7 @@ inline std::optional<std::string> machine_file(const std::string& name) {
     if (name == "vmstat") return zero_counts({"pgpgin", "pgpgout", "pswpin", "pswpout", "pgfault", "pgmajfault"});
     if (begins_with(name, "pressure/"))
         return "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n";
-    if (name == "version" || begins_with(name, "sysvipc/")) return std::nullopt;  // the latter are of the namespace
+    if (name == "version" || begins_with(name, "sysvipc/")) return std::nullopt;  // sysvipc is per namespace
     struct stat file;
     return stat(("/proc/" + name).c_str(), &file) == 0 && S_ISREG(file.st_mode) ? std::optional("") : std::nullopt;
 }
@@ -197,7 +196,7 @@ inline std::string full_path(const Thread& thread, std::string path) {
     return full;
 }
 
-// The text of the file at this full path, if it is one of /proc that is simulated.
+// Return the content of a simulated /proc file, if this absolute path names one.
 inline std::optional<std::string> proc_file(const Thread& thread, const std::string& path) {
     if (!begins_with(path, "/proc/")) return std::nullopt;
     const std::string name = path.substr(std::strlen("/proc/"));
@@ -215,7 +214,7 @@ inline std::optional<std::string> proc_file(const Thread& thread, const std::str
     return process_file(thread.process, folder, rest);
 }
 
-// The bytes that a program gets in place of the file that its open or openat names, if there are any.
+// Return the replacement content, if any, for the file that an open or openat names.
 inline std::optional<std::string> stand_in(const Thread& thread, const std::string& path) {
     Word flags = thread.argument(thread.call() == SYS_openat ? 2 : 1);
     if ((flags & O_ACCMODE) == O_WRONLY) return std::nullopt;

@@ -1,4 +1,4 @@
-// The lives of threads and processes: clone, exec, exit and wait.
+// The life cycle of threads and processes: clone, exec, exit and wait.
 #pragma once
 #include <sched.h>
 #include <sys/resource.h>
@@ -41,7 +41,7 @@ inline Word event_message(const Thread& thread) {
     return message;
 }
 
-// The thread has made a thread or a process, which stands still until the scheduler chooses it.
+// Register a new thread or process, which stays stopped until the scheduler picks it.
 inline void after_clone(Thread& thread, bool is_vfork) {
     pid_t id = event_message(thread);
     read_registers(thread);
@@ -57,7 +57,7 @@ inline void after_clone(Thread& thread, bool is_vfork) {
     }
 }
 
-// The namespace of System V stays, because a program in another one could not attach the vDSO.
+// Ignore CLONE_NEWIPC, because a program in another IPC namespace could not attach the vDSO.
 inline void on_unshare(Thread& thread) {
     execute(thread, SYS_unshare, {{0, thread.argument(0) & ~Word{CLONE_NEWIPC}}});
 }
@@ -70,8 +70,8 @@ inline void release_lender(Process& process) {
     process.lender = 0;
 }
 
-// chown, setuid and their relatives. The namespace of an ordinary user has no other ids, and the kernel calls them
-// invalid. Outside of it they are forbidden.
+// chown, setuid and related calls. An unprivileged user namespace maps no other ids, so the kernel returns EINVAL.
+// Return EPERM instead, as outside the namespace.
 inline void on_change_of_id(Thread& thread) {
     constexpr Word known_flags = AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH;
     Word call = thread.call();
@@ -82,8 +82,8 @@ inline void on_change_of_id(Thread& thread) {
 
 // Exec
 
-// Carries out exec, and says whether it has succeeded. The kernel waits until the other threads have ended, and
-// gives the thread the id of its process.
+// Perform exec, and return whether it succeeded. The kernel waits for the other threads to exit, and gives this thread
+// the process id.
 inline bool load_program(Thread& thread) {
     copies.drop_all();
     trace(PTRACE_SYSCALL, thread.id);
@@ -127,7 +127,7 @@ inline void on_execve(Thread& thread) {
 
 // Exit
 
-// Lets a thread that is ending end, and returns its status.
+// Let an exiting thread finish, and return its status.
 inline int reap(pid_t thread) {
     int status = 0;
     do ptrace(PTRACE_CONT, thread, 0, 0);
@@ -135,15 +135,15 @@ inline int reap(pid_t thread) {
     return status;
 }
 
-// A program has ended when its first process fails. If that succeeds, as that of a server does which goes into the
-// background, the program ends with its last process.
+// A program ends when its first process fails. If that process exits successfully, as when a server daemonizes, the
+// program ends with its last process.
 inline bool ends_program(const Process& process, int status) {
     auto& all = process.node.processes;
     auto is_relative = [&](const Process& other) { return &other != &process && other.program == process.program; };
     return (process.id == process.program && status != 0) || std::none_of(all.begin(), all.end(), is_relative);
 }
 
-// The tracer inherits the zombies of parents that end. Their ids would seem to be alive.
+// Reap the orphaned zombies that the tracer inherits. Otherwise their ids would appear to be alive.
 inline void reap_orphans(Node& node) {
     constexpr auto by_pidfd = idtype_t(3);
     auto is_gone = [](const Descriptor& zombie) {
@@ -154,7 +154,7 @@ inline void reap_orphans(Node& node) {
     node.zombies.erase(std::remove_if(node.zombies.begin(), node.zombies.end(), is_gone), node.zombies.end());
 }
 
-// Ends a process, unless it is ending already, and tells its parent. The kernel reports the first thread last.
+// Kill and reap a process, and wake its parent. The kernel reports the main thread last.
 inline void end_process(Process& process) {
     Node& node = process.node;
     copies.drop_all();
@@ -176,7 +176,7 @@ inline void end_process(Process& process) {
     reap_orphans(node);
 }
 
-// The thread is about to end, alone or with its process. A first thread stays stopped until its process ends.
+// Handle a thread that is exiting, alone or with its process. A main thread stays stopped until its process exits.
 inline void end_thread(Thread& thread) {
     Process& process = thread.process;
     auto& threads = process.node.threads;

@@ -1,4 +1,4 @@
-// Puts a new socket in the place of one that a program has, by calls that the tracer has the thread make.
+// Replaces a program's socket with a new one by injecting system calls.
 #pragma once
 #include <sys/epoll.h>
 
@@ -30,8 +30,8 @@ inline std::map<int, epoll_event> registrations_of(const Process& process, int d
     return found;
 }
 
-// The descriptor keeps its flags and its places in epoll objects. `old` is the tracer's copy of it. The thread must be
-// entering a call, which the caller has then to answer or to repeat.
+// The descriptor keeps its flags and epoll registrations. `old` is the tracer's copy of it. The thread must be entering
+// a call, which the caller must then `answer` or `repeat`.
 inline void replace_by_local_socket(Thread& thread, int descriptor, const Descriptor& old) {
     std::map<int, epoll_event> registrations = registrations_of(thread.process, descriptor);
     Word type = SOCK_STREAM | (fcntl(*old, F_GETFL) & O_NONBLOCK), place = descriptor;

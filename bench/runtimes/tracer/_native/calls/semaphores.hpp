@@ -1,4 +1,4 @@
-// The semaphores of System V. They stay the kernel's, and an operation that would block is tried again later.
+// System V semaphores. The kernel implements them, and an operation that would block is retried later.
 #pragma once
 #include <sys/sem.h>
 
@@ -10,8 +10,8 @@ namespace tracer {
 // No call shows that a process has ended with SEM_UNDO, or that a worker of the adapter has changed a semaphore.
 constexpr Time semaphore_retry = 100 * millisecond;
 
-// semget, shmget and msgget. All machines share one namespace, which has the page of the clock. So each boot of a
-// server gets keys of its own.
+// semget, shmget and msgget. All machines share the IPC namespace that holds the clock page, so keys are remapped for
+// each server and boot.
 inline void on_ipc_key(Thread& thread) {
     uint32_t host = owner_of_folders(thread.process.host), key = thread.argument(0);
     if (!host || key == IPC_PRIVATE) return;
@@ -24,7 +24,7 @@ inline void wake_at_semaphores(Thread& thread) {
         if (other.wait && other.wait->semaphores == int(thread.argument(0))) other.wait->is_over = true;
 }
 
-// `result` is that of an attempt that could not wait.
+// `result` comes from a non-blocking attempt.
 inline void finish_semop(Thread& thread, int64_t result, Time end) {
     if (result == 0) wake_at_semaphores(thread);
     if (result != -EAGAIN || now() >= end) return answer(thread, result);

@@ -1,5 +1,5 @@
-// UDP sockets that share a port by SO_REUSEPORT. Linux chooses among them by a hash with a secret, which no run could
-// repeat. So the tracer chooses by the sender, and puts the number of the socket into the packet's mark.
+// UDP sockets that share a port through SO_REUSEPORT. Linux picks one by a randomly keyed hash, which is not
+// reproducible. The tracer instead picks by sender, and stores the socket's index in the packet's mark.
 #pragma once
 #include <linux/filter.h>
 
@@ -9,7 +9,7 @@ namespace tracer {
 
 inline std::set<Port> shared_ports;
 
-// The socket has just been bound to this port.
+// Make a newly bound socket's port select receivers by packet mark.
 inline void choose_by_mark(const Channel& socket, Port port) {
     sock_filter rules[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, uint32_t(SKF_AD_OFF + SKF_AD_MARK)),
                            BPF_STMT(BPF_RET | BPF_A, 0)};

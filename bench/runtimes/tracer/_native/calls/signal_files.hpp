@@ -1,4 +1,4 @@
-// signalfd. A real one is ready only for the process that polls it, so the program gets an eventfd in its place.
+// Emulates signalfd with an eventfd, because a real signalfd's readiness depends on which process polls it.
 #pragma once
 #include <sys/eventfd.h>
 #include <sys/signalfd.h>
@@ -26,7 +26,7 @@ inline void on_signalfd(Thread& thread) {
     answer(thread, descriptor);
 }
 
-// Makes the files readable for which one of these pending signals is meant.
+// Make each signalfd readable if its mask contains one of these pending signals.
 inline void ring_signal_files(const Process& process, Word pending) {
     for (auto& [descriptor, file] : process.signal_files)
         if (pending & file->mask && !file->counter.is_ready(POLLIN)) eventfd_write(*file->counter, 1);
@@ -41,7 +41,7 @@ inline signalfd_siginfo described(const siginfo_t& signal) {
     return record;
 }
 
-// Takes one signal with sigtimedwait, which describes it in the program's buffer first.
+// Dequeue one signal into the program's buffer with sigtimedwait, then convert it to the signalfd format.
 inline void read_signal_file(Thread& thread, SignalFile& file) {
     static_assert(sizeof(signalfd_siginfo) == sizeof(siginfo_t));
     std::vector<iovec> buffers = buffers_of(thread);

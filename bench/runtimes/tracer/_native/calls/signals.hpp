@@ -1,4 +1,4 @@
-// Signals are the kernel's. The tracer looks for pending ones, because they end waits that the kernel does not see.
+// The kernel delivers signals. The tracer checks for pending ones, because they must interrupt simulated waits.
 #pragma once
 #include "../waits.hpp"
 
@@ -6,7 +6,7 @@ namespace tracer {
 
 inline Word bit_of(int signal) { return Word{1} << (signal - 1); }
 
-// The kernel names the real sender of these signals. For all others, the field has the sender's own data.
+// Translate the sender's id if the kernel filled it in. In other signals, the field holds data from the sender.
 inline siginfo_t with_virtual_sender(siginfo_t signal) {
     bool is_from_child = signal.si_signo == SIGCHLD && signal.si_code > 0;
     if (is_from_child || signal.si_code == SI_USER || signal.si_code == SI_TKILL)
@@ -14,7 +14,7 @@ inline siginfo_t with_virtual_sender(siginfo_t signal) {
     return signal;
 }
 
-// Visits the signals that were sent to the thread alone, or else those to its process, and not yet delivered.
+// Visit the pending signals of the thread or, with `of_process`, of its process.
 template <class Visit>
 void visit_pending(const Thread& thread, bool of_process, Visit visit) {
     siginfo_t signals[32];
@@ -62,8 +62,8 @@ inline Word blocked_signals(const Thread& thread) {
     return thread.wait ? (blocked | thread.wait->signals_spared) & ~thread.wait->signals_taken : blocked;
 }
 
-// kill and its relatives. A process that gets SIGKILL must be gone before anybody runs on, and a signal for a whole
-// process must be offered to its first thread before the sender takes it.
+// kill and related calls. After SIGKILL, the target must be gone before any thread continues. A process-directed signal
+// must be offered to the main thread before the sender can take it.
 inline void on_kill(Thread& thread) {
     thread.node().has_signals = true;
     bool names_group = thread.call() == SYS_tgkill || thread.call() == SYS_rt_tgsigqueueinfo;

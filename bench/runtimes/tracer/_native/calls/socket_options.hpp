@@ -1,5 +1,5 @@
-// The options of endpoints. The local socket serves some, and the bench those on timeouts (../loop/timeouts.hpp).
-// ports.hpp reads two. The others are remembered and have no effect.
+// Endpoint socket options. The Unix socket implements some, the bench implements the timeouts (../loop/timeouts.hpp),
+// and ports.hpp reads the reuse options. The rest are stored but have no effect.
 #pragma once
 #include "endpoints.hpp"
 
@@ -7,7 +7,7 @@ namespace tracer {
 
 constexpr int segment_size = 1448;
 
-// The values that Linux has until a program sets them. Other options begin as 0.
+// Linux's defaults. Other options default to 0.
 inline const Options default_options = {
     {{SOL_SOCKET, SO_DOMAIN}, AF_INET},
     {{SOL_SOCKET, SO_PROTOCOL}, IPPROTO_TCP},
@@ -32,7 +32,7 @@ inline int option_of(const Endpoint& end, int level, int name) {
 inline int family_of(const Endpoint& end) { return option_of(end, SOL_SOCKET, SO_DOMAIN); }
 inline bool is_only_six(const Endpoint& end) { return option_of(end, IPPROTO_IPV6, IPV6_V6ONLY); }
 
-// The value that Linux keeps if a program gives this one.
+// Validate and normalize an option's value as Linux does.
 inline int accepted_value(int level, int name, int value) {
     auto within = [&](int least, int most) { return least <= value && value <= most ? value : throw Refusal{EINVAL}; };
     if (level == SOL_SOCKET) {
@@ -48,20 +48,20 @@ inline int accepted_value(int level, int name, int value) {
     return name == TCP_NODELAY || name == TCP_CORK ? value != 0 : value;
 }
 
-// Whether the local socket serves this option as one of TCP would.
+// Whether the Unix socket handles this option as a TCP socket would.
 inline bool is_left_to_kernel(int level, int name) {
     static const std::set<int> simulated = {SO_ERROR,     SO_DOMAIN,    SO_PROTOCOL,  SO_SNDBUF,    SO_KEEPALIVE,
                                             SO_REUSEADDR, SO_REUSEPORT, SO_RCVLOWAT};
     return level == SOL_SOCKET && !simulated.count(name);
 }
 
-// The options that the bench serves.
+// The options that the bench implements.
 struct BenchOptions {
     int keeps_alive;
-    int idle;      // the seconds without a packet from the peer after which keep-alive sends its first probe
-    int interval;  // the seconds between two probes
+    int idle;      // seconds of peer silence before the first keep-alive probe
+    int interval;  // seconds between probes
     int probes;
-    int user_timeout;  // the milliseconds for which the peer may not answer; 0 for the defaults of Linux
+    int user_timeout;  // milliseconds to wait for an acknowledgement; 0 for Linux's default
     int syn_count;
     int low_water;        // how many bytes make the socket readable
     int resets_at_close;  // whether SO_LINGER is set, with a time of zero

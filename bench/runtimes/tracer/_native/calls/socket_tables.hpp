@@ -1,5 +1,5 @@
-// The files /proc/net/tcp, tcp6 and unix, which `ss`, `lsof` and `netstat` read. The kernel lists each endpoint as a
-// local socket, so its row moves from the last file to one of the others.
+// Simulates /proc/net/tcp, tcp6 and unix, which `ss`, `lsof` and `netstat` read. The kernel lists endpoints as Unix
+// sockets, so their rows are moved to the TCP tables.
 #pragma once
 #include "ports.hpp"
 
@@ -43,7 +43,7 @@ inline std::string tcp_table(std::vector<const Endpoint*> ends, int family) {
     return text;
 }
 
-// Carries out an open or openat if it names one of the tables, and says whether it does.
+// Perform an open or openat if it names one of the tables, and return whether it does.
 inline bool opens_socket_table(Thread& thread, const std::string& given) {
     if (!thread.process.host || thread.call() == SYS_creat) return false;
     int place = thread.call() == SYS_openat;

@@ -1,5 +1,5 @@
-// The kernel's sockets, for processes without an address. They share a loopback, and the tracer takes chance and real
-// time out of them.
+// Kernel sockets, for processes without an address. They share one loopback interface, and the tracer removes their
+// dependence on randomness and real time.
 #pragma once
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -9,20 +9,20 @@
 
 namespace tracer {
 
-constexpr int first_port = 32768, port_count = 28000;  // Linux draws from about the same range
+constexpr int first_port = 32768, port_count = 28000;  // roughly Linux's ephemeral port range
 
 inline bool is_internet(const Channel& socket) {
     int family = socket.option<int>(SO_DOMAIN);
     return family == AF_INET || family == AF_INET6;
 }
 
-// The ports of a machine are used in turn, where the kernel would draw them. The byte order is that of the network.
+// Allocate ports sequentially, instead of randomly like the kernel. The result is in network byte order.
 inline uint16_t next_port(uint32_t host) {
     static std::map<uint32_t, Word> turns;
     return htons(first_port + turns[host]++ % port_count);
 }
 
-// Binds to the next port that is free. Returns 0, or an error as calls do.
+// Bind to the next free port. Return 0 or a negative errno.
 inline int bind_in_turn(const Thread& thread, const Channel& socket, Address address) {
     for (int tries = 0; tries < port_count; tries++) {
         address.four.sin_port = next_port(thread.process.host);
@@ -47,8 +47,8 @@ inline void bind_socket(Thread& thread, Channel& socket) {
     if (address.four.sin_port == 0) answer(thread, bind_in_turn(thread, socket, address));
 }
 
-// Whether two nodes have been connected by a local socket, as when an adapter uses the admin socket of a server. The
-// bench does not see what passes there, and has to be told whom that wakes.
+// Whether a Unix socket has connected two nodes, as when an adapter uses a server's admin socket. The bench cannot see
+// that traffic, so the tracer must report which nodes it wakes.
 inline bool nodes_share_sockets = false;
 
 inline void connect_local_socket(Thread& thread, const Channel& socket) {

@@ -5,7 +5,7 @@
 namespace tracer {
 
 struct SpliceEnds {
-    int input, output;  // the places of the arguments
+    int input, output;  // argument indices
 };
 
 inline SpliceEnds ends_of(const Thread& thread) {

@@ -18,7 +18,7 @@ inline Time draw_time(Disk& disk, Time shortest) {
     return least + disk.random.next() % least;
 }
 
-// The time that a sync takes which begins now.
+// Choose the duration of a sync that starts now, and extend `syncs_until`.
 inline Time sync_time(Disk& disk) {
     Time takes = disk.is_stalled ? never : draw_time(disk, fastest_sync);
     disk.syncs_until = std::max(disk.syncs_until, after(takes).time);
@@ -34,14 +34,14 @@ inline Wait& hold(Thread& thread, Disk& disk, Moment moment, Time time) {
     return wait;
 }
 
-// Whether this call is one of a share that fail, which is in parts per million.
+// Randomly decide whether this call fails, and count it if so. `share` is in parts per million.
 inline bool fails(Disk& disk, Word share) {
     if (!share || disk.random.next() % 1'000'000 >= share) return false;
     disk.errors.count++;
     return true;
 }
 
-// Refuses some syncs of this file. It then loses the pages that the sync should have written.
+// Fail the sync with EIO at the configured rate, losing the pages that it should have written.
 inline void fail_some_syncs(Disk& disk, const Descriptor& file) {
     if (!fails(disk, disk.errors.syncs)) return;
     disk.fail_sync(file);
@@ -58,7 +58,7 @@ inline void sync(Thread& thread, Disk& disk, std::function<void(Word)> finish, i
     };
 }
 
-// The file is changed in a way that may be durable without a sync, or that no disk follows.
+// Treat the file as durable, because it changes in a way that is untracked or may need no sync.
 inline void keep_file(const struct stat& file) {
     for (auto& [number, disk] : disks) disk.keep_file(file.st_ino);
 }
@@ -70,7 +70,7 @@ inline void on_fsync(Thread& thread) {
     if (!channel->is_file()) return;
     Disk *owner = disk_with(channel->copy), *own = disk_of(thread.node());
     if (owner && owner != own) owner->keep_all();
-    // By chance, a file of a container that is on no disk may have the inode of one that the disk knows.
+    // A container file outside any disk may happen to share its inode number with a tracked file.
     ino_t inode = owner || !thread.process.container ? channel->status.st_ino : 0;
     bool is_directory = S_ISDIR(channel->status.st_mode);
     if (own && (thread.call() == SYS_fsync || is_directory)) own->want_name(inode);
@@ -90,7 +90,7 @@ inline void on_sync(Thread& thread) {
     sync(thread, *disk, [=](Word began) { disk->keep_all(began); });
 }
 
-// It is no sync: it writes neither the size of a file nor the places of its blocks, and leaves the disk's cache alone.
+// This is not a sync: it persists neither the file's size nor its block locations, and does not flush the disk's cache.
 inline void on_sync_file_range(Thread& thread) {
     if (Channel(thread).is_file()) answer(thread, 0);
 }

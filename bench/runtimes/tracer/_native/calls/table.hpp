@@ -1,6 +1,6 @@
 // The system calls that stop a thread, each with its handler. All others go straight to the kernel.
 //
-// A handler answers the call, or makes the thread wait, or does neither: then the kernel carries out the call.
+// A handler either sets the call's result, makes the thread wait, or leaves the call to the kernel.
 #pragma once
 #include <asm/prctl.h>
 
@@ -24,14 +24,14 @@ namespace tracer {
 
 using Handler = std::function<void(Thread&)>;
 
-// Only calls that have one of these values in the argument `place` stop, unless there are no values.
+// Restricts stops to calls whose argument number `place` is one of `values`. An empty list matches every call.
 struct Condition {
     int place = 0;
     std::vector<uint32_t> values;
     uint32_t mask = -1;  // the bits of the argument that count
 };
 
-// Whether the handler may need the folders of the thread's machine. To enter them costs as much as most handlers.
+// Whether the handler may need the thread's view of the file system. Entering it costs as much as most handlers.
 inline bool may_use_paths(const Thread& thread) {
     switch (thread.call()) {
         case SYS_futex:
@@ -55,7 +55,7 @@ inline bool may_use_paths(const Thread& thread) {
 struct Call {
     std::vector<Word> numbers;
     Handler handler;
-    // Calls on files take no time. How many a runtime makes when it starts depends on its search paths.
+    // File system calls take no time, because their number at startup depends on the runtime's search paths.
     Time takes = microsecond;
     Condition condition = {};
 
@@ -73,7 +73,7 @@ inline Handler not_simulated(const char* name) {
     return [name](Thread& thread) { refuse_as_absent(thread, name); };
 }
 
-// The handler for processes in containers, and the one for all others. Without the latter, the kernel answers these.
+// Select a handler by whether the process is in a container. By default, the kernel handles calls from outside.
 inline Handler in_container(Handler inside, Handler outside = [](Thread&) {}) {
     return [=](Thread& thread) { (thread.process.container ? inside : outside)(thread); };
 }
@@ -174,7 +174,7 @@ inline const std::vector<Call> calls = {
 
     {{SYS_chroot}, on_chroot, 0},
     {{SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid}, in_container(pretend_id), 0},
-    {{SYS_getgroups, SYS_setgroups}, in_container(succeed), 0},  // no process has further groups
+    {{SYS_getgroups, SYS_setgroups}, in_container(succeed), 0},  // no supplementary groups
 
     {{SYS_open, SYS_openat, SYS_creat}, on_any_open, 0},
     {{SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat}, on_stat, 0},
@@ -230,7 +230,7 @@ inline const std::vector<Call> calls = {
     {{SYS_io_pgetevents}, not_simulated("io_pgetevents")},
 };
 
-// Runtimes try these calls, and do without them on older kernels. They get ENOSYS without a stop or a remark.
+// Runtimes have fallbacks for these calls on older kernels, so they return ENOSYS without a stop or a warning.
 constexpr Word optional_calls[] = {SYS_clone3, SYS_rseq, SYS_io_uring_setup, SYS_openat2};
 
 inline const Call& call_of(const Thread& thread) {
@@ -245,7 +245,7 @@ inline const Call& call_of(const Thread& thread) {
     return found ? *found : of_another_filter;
 }
 
-// A signal without a handler has interrupted a call with a timeout. The call goes on until its old deadline.
+// Resume a timed call that a signal without a handler interrupted, keeping its original deadline.
 inline void on_restart_syscall(Thread& thread) {
     if (!thread.interrupted) throw Refusal{EINTR};
     auto [number, deadline] = *std::exchange(thread.interrupted, std::nullopt);

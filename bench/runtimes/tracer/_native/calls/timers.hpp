@@ -1,4 +1,4 @@
-// alarm, setitimer, timerfd and POSIX timers. A program gets an eventfd in place of a timerfd.
+// alarm, setitimer, timerfd and POSIX timers. A timerfd is emulated with an eventfd.
 #pragma once
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
@@ -9,12 +9,12 @@ namespace tracer {
 
 inline pid_t target_thread(const sigevent& event) { return isolation->real_id(event._sigev_un._tid); }
 
-// The time until the timer rings: 0 if it is off, and at least `least` if it is on.
+// The time until the timer expires: 0 if it is disarmed, and otherwise at least `least`.
 inline Time time_left(const Timer& timer, Time least) {
     return timer.due.time == never ? 0 : std::max(least, timer.due.left());
 }
 
-// Counts how often the timer has become due, and sets it for the next time.
+// Return the number of new expirations, and re-arm a periodic timer.
 inline Word take_expirations(Timer& timer) {
     if (timer.due.time > now()) return 0;
     bool repeats = timer.interval && timer.interval != never;
@@ -61,7 +61,7 @@ inline void ring(Process& process, int id, Timer& timer, Word expirations) {
     send_timer_signal(process, id, timer.event);
 }
 
-// Rings the timers that are due, and returns the time of the next one.
+// Fire the timers that are due, and return the next expiry time.
 inline Time ring_timers(Node& node) {
     Time next = never;
     for (Process& process : node.processes) {

@@ -1,4 +1,4 @@
-// Reads and writes. Pipes and sockets stay the kernel's: a call goes on once it cannot block.
+// Reads and writes. The kernel implements pipes and sockets; the tracer lets a call proceed once it cannot block.
 #pragma once
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -75,7 +75,7 @@ inline bool may_block(const Thread& thread, const Channel& channel) {
     return !(message_flags(thread) & MSG_DONTWAIT) && !(fcntl(*channel.copy, F_GETFL) & O_NONBLOCK);
 }
 
-// The memory that a call reads into or writes from; none for a message that carries more than bytes.
+// Return a call's data buffers; none for sendmmsg, recvmmsg or a message with control data.
 inline std::vector<iovec> buffers_of(const Thread& thread) {
     switch (thread.call()) {
         case SYS_readv:
@@ -139,7 +139,7 @@ inline void await_input(Thread& thread, Channel& channel) {
     if (thread.call() != SYS_read || thread.argument(2)) await_channel(thread, channel, POLLIN);
 }
 
-// A blocking read of a stream that must get at least `least` bytes. The tracer makes it, part by part.
+// A blocking stream read that needs at least `least` bytes. The tracer performs it in parts.
 struct LongRead {
     std::vector<iovec> buffers;
     size_t least;
@@ -184,7 +184,7 @@ inline void read_part(Thread& thread, std::shared_ptr<LongRead> data, Descriptor
     wait.signals_spared = dispositions(thread).ignored;
 }
 
-// Waits until more bytes come, although some are unread. Then the thread repeats its call.
+// Wait for more bytes than are already buffered, then retry the call.
 inline void await_more(Thread& thread, Channel& channel) {
     Descriptor arrivals(check(epoll_create1(EPOLL_CLOEXEC), "a socket cannot be watched"));
     epoll_event edge{EPOLLIN | EPOLLET};
@@ -199,8 +199,8 @@ inline void await_more(Thread& thread, Channel& channel) {
     };
 }
 
-// Takes over a read that waits for more than one byte, because of MSG_WAITALL or the socket's SO_RCVLOWAT, which is
-// `low_water`. Returns false if it is another read, or if it cannot block any more.
+// Take over a read that waits for several bytes because of MSG_WAITALL or SO_RCVLOWAT (`low_water`). Return false for
+// other reads, and for reads that cannot block.
 inline bool awaits_enough(Thread& thread, Channel& channel, size_t low_water = 1) {
     int flags = message_flags(thread);
     if (!(flags & MSG_WAITALL) && low_water == 1) return false;
@@ -229,12 +229,12 @@ inline bool awaits_enough(Thread& thread, Channel& channel, size_t low_water = 1
 inline void read_channel(Thread& thread, Channel& channel) {
     if (channel.is_file()) return;
     if (channel.is_random()) return answer_with_entropy(thread, buffers_of(thread));
-    // Linux lets no peek at a local socket wait for more bytes.
+    // On Linux, a peek at a Unix socket never waits for additional bytes.
     bool peeks_locally = message_flags(thread) & MSG_PEEK && channel.option<int>(SO_DOMAIN) == AF_UNIX;
     if (peeks_locally || !awaits_enough(thread, channel)) await_input(thread, channel);
 }
 
-// A blocking write that may be larger than the room in its pipe or socket. The tracer makes it, part by part.
+// A blocking write that may exceed the free buffer space of its pipe or socket. The tracer performs it in parts.
 struct LongWrite {
     std::string bytes;
     size_t written = 0;
@@ -270,7 +270,7 @@ inline Disk* note_written(Thread& thread, const Channel& file) {
     return disk;
 }
 
-// Takes over a write that may have to wait after a part of its bytes, and says whether this is one.
+// Take over a write that could block partway through, and return whether this is one.
 inline bool writes_in_parts(Thread& thread, Channel& channel) {
     std::vector<iovec> buffers = buffers_of(thread);
     if (channel.is_socket()) note_sent(thread.node(), size_of(buffers));
@@ -282,7 +282,7 @@ inline bool writes_in_parts(Thread& thread, Channel& channel) {
     return true;
 }
 
-// The address and its size that a call of sendto or sendmsg names; zeros for other calls.
+// Return the destination address pointer and length of a sendto or sendmsg; zeros for other calls.
 inline std::pair<Word, socklen_t> receiver_of(const Thread& thread) {
     if (thread.call() == SYS_sendto) return {thread.argument(4), thread.argument(5)};
     if (thread.call() != SYS_sendmsg) return {};

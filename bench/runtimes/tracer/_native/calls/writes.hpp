@@ -1,4 +1,4 @@
-// Calls that change the content of a file. The disk notes the bytes that they replace, and the kernel carries them out.
+// Calls that change file contents. The disk records the overwritten bytes, and the kernel performs the call.
 #pragma once
 #include <linux/falloc.h>
 #include <linux/fs.h>
@@ -22,8 +22,8 @@ inline bool has_sent_in_slice(const Node& node) {
     return node.sent || !node.printed.empty() || node.output.is_ready(POLLIN);
 }
 
-// Whether the thread is held before it changes a file or a name, so that a kill can come first. This happens to each
-// change that follows a send, because the node may have promised that change already, and to some of the others.
+// Possibly delay a file or directory change so that a kill can precede it, and return whether it was delayed. Every
+// change after a send is delayed, because the node may already have acknowledged it; others are delayed at random.
 inline bool is_held(Thread& thread, Disk& disk) {
     if (&disk != disk_of(thread.node())) return false;
     if (now() < disk.blocked_until) {
@@ -37,8 +37,8 @@ inline bool is_held(Thread& thread, Disk& disk) {
     return true;
 }
 
-// Reads the `size` bytes that a write replaces, and says whether that has worked. A long hole at their end is only
-// counted: at each start, etcd cuts 64 MB of reserved space from its log.
+// Read the `size` bytes that a write replaces, and return whether that succeeded. A long trailing hole is only counted,
+// because etcd truncates 64 MB of preallocated log space at each start.
 inline bool read_replaced(const Descriptor& reader, Word size, Write& write) {
     constexpr Word worth_a_look = 1 << 20;
     off_t hole = size < worth_a_look ? -1 : lseek(*reader, write.start, SEEK_HOLE);
@@ -49,7 +49,7 @@ inline bool read_replaced(const Descriptor& reader, Word size, Write& write) {
     return pread(*reader, write.replaced.data(), data, write.start) == ssize_t(data);
 }
 
-// Notes that the bytes from `start` to `end` of a file are about to be replaced, by `count` bytes or by none.
+// Record that the bytes from `start` to `end` are about to be replaced by `count` bytes (0 for a size change).
 inline void note_write(Thread& thread, Disk& disk, const Descriptor& file, Word start, Word end, Word count) {
     struct stat status;
     check(fstat(*file, &status), "a file of the program cannot be examined");
@@ -70,17 +70,17 @@ inline void note_truncation(Thread& thread, Disk& disk, const Descriptor& file, 
     if (struct stat status; fstat(*file, &status) == 0 && size < Word(status.st_size)) free_from(status, size);
 }
 
-// A write that the disk knows of is done. Its bytes must not be taken for those of a write through a mapping.
+// Refresh a mapped file's snapshot after a recorded write, so that it is not mistaken for a write through the mapping.
 inline void note_write_done(Disk& disk, ino_t file, Range range) {
     if (MappedFile* mapped = disk.watched(file); mapped && !mapped->look(range)) disk.keep_file(file);
 }
 
-// Some calls meet a full disk, which refuses them if they need more space.
+// Simulate a full disk at the configured rate: fail with ENOSPC if the range needs new space.
 inline void require_space(Disk& disk, const Channel& file, Range range) {
     if (fails(disk, disk.errors.writes) && !has_space(reader_of(file.copy), file.status, range)) throw Refusal{ENOSPC};
 }
 
-// The bytes that a call of the family of `write` is about to write. `flags` are those of the file.
+// Return the byte range that a write call will cover. `flags` are the file's status flags.
 inline Range range_of_write(const Thread& thread, const Channel& file, int flags) {
     Word call = thread.call();
     int64_t start = call == SYS_write || call == SYS_writev ? -1 : thread.argument(3);
@@ -91,7 +91,7 @@ inline Range range_of_write(const Thread& thread, const Channel& file, int flags
     return {Word(start), start + std::min<Word>(count, INT32_MAX)};
 }
 
-// The same range, with the first bytes that will be in it. Reports show them.
+// Return the range with its leading data, for reports.
 inline Extent extent_of_write(const Thread& thread, Range range) {
     constexpr size_t most = 16 << 10;
     std::vector<iovec> parts{{reinterpret_cast<void*>(thread.argument(1)), thread.argument(2)}};
@@ -103,7 +103,7 @@ inline Extent extent_of_write(const Thread& thread, Range range) {
     return {int64_t(range.start), int64_t(range.end - range.start), bytes};
 }
 
-// The flags of a file, with those that stand for the options of pwritev2.
+// Return the file's status flags, plus the equivalents of pwritev2's options.
 inline int flags_of_write(const Channel& file, Word options) {
     constexpr Word appends = 0x10;  // RWF_APPEND, which old headers lack
     int flags = fcntl(*file.copy, F_GETFL);
@@ -167,14 +167,14 @@ inline void on_fallocate(Thread& thread) {
     if (Disk* disk = disk_with(channel.copy)) {
         if (stops_at_point(thread, *disk, "extend", path_on(*disk, channel.copy))) return;
         if (allocates) require_space(*disk, channel, range);
-        if (mode & ~FALLOC_FL_KEEP_SIZE) keep_file(channel.status);  // it moves bytes, or makes zeros of them
+        if (mode & ~FALLOC_FL_KEEP_SIZE) keep_file(channel.status);  // this mode moves or zeroes bytes
         disk->note_allocation(channel.status.st_ino);
         if (!mode) note_truncation(thread, *disk, channel.copy, channel.status.st_size);
     }
     if (allocates && execute(thread, SYS_fallocate) == 0) reserve(channel.status, range);
 }
 
-// The file gets bytes from another descriptor. The disk does not follow that, and so keeps the file's content.
+// Copies from another descriptor are not tracked, so the file's content is treated as durable.
 inline void copy_to_file(Thread& thread, const Channel& file) {
     Disk* disk = note_written(thread, file);
     keep_file(file.status);
@@ -184,7 +184,7 @@ inline void copy_to_file(Thread& thread, const Channel& file) {
 
 inline void on_copy_file_range(Thread& thread) { copy_to_file(thread, Channel(thread, 2)); }
 
-// ioctl, where it clones a file or a part of one.
+// The FICLONE and FICLONERANGE ioctls.
 inline void on_clone_file(Thread& thread) { copy_to_file(thread, Channel(thread)); }
 
 }  // namespace tracer

@@ -9,8 +9,8 @@ class Connections : public Ends {
 public:
     using Ends::Ends;
 
-    // The tracer has filled the dialling program's socket, so that it is not writable. The connection is made when the
-    // filler is read, and refused when that end is closed before.
+    // The tracer has filled the connecting program's socket to make it unwritable. Reading the filler establishes the
+    // connection; closing the end before that refuses it.
     void dial(End near, End far, size_t filler, Time sent) {
         near.filler = filler;
         End& end = add(std::move(near), std::move(far));
@@ -20,8 +20,8 @@ public:
         send(end, Flag::syn, sent);
     }
 
-    // Takes what the programs have sent, in a slice that ends at the time `sent`. Returns false as soon as the tracer
-    // hands something over. That comes first, because options decide on a close.
+    // Collect the data sent in a slice that ends at time `sent`. Return false as soon as a tracer handover is pending.
+    // It must be handled first, because socket options determine the effect of a close.
     bool collect(Time sent) {
         for (std::vector<int64_t> ready; !(ready = ready_ends()).empty();) {
             if (std::count(ready.begin(), ready.end(), handovers)) return false;
@@ -37,7 +37,7 @@ public:
         flush(end);
     }
 
-    // The packet has passed all faults.
+    // Deliver a packet that has passed all faults.
     void deliver(Wire& wire, Packet packet) {
         arrivals.note(now(), wire, {reinterpret_cast<char*>(&packet.flag), 1}, packet.data);
         End* end = find(packet.receiver);
@@ -45,7 +45,7 @@ public:
         if (end) receive(*end, packet.flag, std::move(packet.data));
     }
 
-    // A packet has arrived that TCP does not repeat if it is lost.
+    // Deliver a packet of a type that TCP does not retransmit.
     void deliver_signal(End& end, Flag flag) {
         if (flag == Flag::rst) return receive(end, flag, "");
         if (flag == Flag::probe && end.is_closed()) return reset(end, now());
@@ -53,14 +53,14 @@ public:
         if (flag == Flag::probe) signal(end, Flag::ack);
     }
 
-    // The programs of this host have just been killed. Their peers on other hosts will not be told.
+    // Silently drop a powered-off host's connections to other hosts. Call this after killing its programs.
     void cut_power(uint32_t host) {
         for (End* end : open_ends())
             if (end->port.first == host && end->peer->port.first != host && end->is_orphan()) forget(*end);
         free_ports(host);
     }
 
-    // The machine and the host that dial, and the port that they call.
+    // The source machine, the source host and the destination port.
     using Route = std::tuple<int64_t, uint32_t, Port>;
 
     // When a connection on this route was last accepted or carried data; -1 if none was.
@@ -93,7 +93,7 @@ private:
 
     // Sending
 
-    // No packet overtakes another.
+    // Schedule a packet's arrival, preserving the order within its connection.
     void send(End& end, Flag flag, Time sent, std::string data = "") {
         Wire& wire = end.wire;
         Packet packet{end.peer->number, flag, std::move(data), sent};
@@ -113,7 +113,7 @@ private:
 
     void signal(End& end, Flag flag) { call_method(end.wire.hooks, "signal", end.peer->number, to_python(flag)); }
 
-    // The socket is ready.
+    // Handle an epoll event on the end's socket.
     void serve(End& end, Time sent) {
         if (!end.is_established) return reset(end, sent);  // the program has closed its socket while it dials
         if (end.reads()) read(end, sent);
@@ -176,7 +176,7 @@ private:
         wake(end);
     }
 
-    // Tells the program that dials.
+    // Tell the connecting program that the handshake is complete.
     void end_handshake(End& end) {
         if (end.is_inline()) return void(call_method(end.machine->hooks, "establish", end.number));
         std::string filler(end.filler, 0);
@@ -190,7 +190,7 @@ private:
         plan_timeout(end);
     }
 
-    // An acknowledgement is a packet only if something stops it. Otherwise it costs nothing, and takes no time.
+    // An ACK is sent as a packet only if the wire is blocked. Otherwise it takes effect immediately.
     void acknowledge(End& end, size_t size) {
         end.received += size;
         end.timeouts.hear(now());
@@ -202,7 +202,7 @@ private:
         plan_timeout(end);
     }
 
-    // Gives the program the packets for which it has room.
+    // Pass queued packets to the program while its socket has room.
     void flush(End& end) {
         while (end.writes()) {
             auto& [flag, data] = end.arrived.front();
@@ -228,7 +228,7 @@ private:
         watch(*end.peer);
     }
 
-    // Leaves the bytes for which there was no room, and says whether all were taken.
+    // Write as much as fits, leave the rest in `data`, and return whether everything was consumed.
     bool write(End& end, std::string& data) {
         ssize_t count = ::send(*end.socket, data.data(), data.size(), MSG_NOSIGNAL);
         if (count < 0 && errno == EAGAIN) return data.empty();
@@ -249,13 +249,13 @@ private:
         requests_.ask({Command::reset}, std::to_string(end.number) + '\0' + std::to_string(error) + '\0');
     }
 
-    // Ends the connection here at once, and at the peer when the news has arrived.
+    // Close this end immediately, and send RST to the peer.
     void reset(End& end, Time sent) {
         close(end);
         if (!end.peer->is_closed()) send(end, Flag::rst, sent);
     }
 
-    // Ends the connection without a word. The peer gets a reset when it sends something that arrives.
+    // Drop the connection silently. The peer is reset once one of its packets arrives.
     void forget(End& end) {
         close(end);
         call_method(end.wire.hooks, "lose_unsent", end.peer->number);

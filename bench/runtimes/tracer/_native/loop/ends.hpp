@@ -12,11 +12,11 @@ namespace bench {
 using Port = std::pair<uint32_t, uint16_t>;  // a host's address, and a port there
 
 constexpr size_t largest_packet = 1 << 16;
-constexpr size_t window = 4 << 20;               // with more bytes under way in one direction, the sender has to wait
-constexpr Time time_wait = 60 * tracer::second;  // for so long the end that has closed first keeps its port
+constexpr size_t window = 4 << 20;               // the bytes in flight per direction before the sender blocks
+constexpr Time time_wait = 60 * tracer::second;  // how long the end that closes first keeps its port
 
 struct End {
-    int64_t number;  // by which the tracer and Python know it
+    int64_t number;  // its id in the tracer and in Python
     Port port;
     tracer::Descriptor socket;
     Wire& wire;        // leads to the peer
@@ -26,16 +26,16 @@ struct End {
     End* peer = nullptr;
 
     bool is_established = false, has_sent_fin = false, has_got_fin = false;
-    bool has_gap = false;              // a packet for it is lost for good, so it must take no later data
+    bool has_gap = false;              // an incoming packet was permanently lost, so later data must be dropped
     bool was_stopped = false;          // the program may be waiting because the window was full
-    std::optional<Time> closed_first;  // when it has sent its FIN, if that was before it got one
-    Time latest = 0;                   // when the latest packet for it arrives
-    size_t under_way = 0;              // the bytes for it that its program has not got yet
+    std::optional<Time> closed_first;  // when it sent FIN, if it did so before receiving one
+    Time latest = 0;                   // the arrival time of the latest incoming packet
+    size_t under_way = 0;              // incoming bytes not yet passed to its program
     uint64_t received = 0;             // the bytes that have arrived; a FIN counts as one
     std::deque<std::pair<Flag, std::string>> arrived;  // the packets that the program's socket has not taken yet
-    uint32_t events = 0;                               // for which epoll watches the socket
+    uint32_t events = 0;                               // the registered epoll events
     Timeouts timeouts;
-    Time rings = never;  // when it looks at its timeouts next
+    Time rings = never;  // the time of the next timeout check
 
     bool is_closed() const { return !socket; }
     bool is_inline() const { return machine && machine->is_inline; }
@@ -46,14 +46,14 @@ struct End {
     // Whether data that arrives now cannot reach a program.
     bool drops_data() const { return is_closed() || has_gap || (has_sent_fin && is_orphan()); }
 
-    // Linux drops a closed socket whose peer has not closed within the same time as that of TIME_WAIT.
+    // Linux drops an orphaned socket whose peer has not closed within the TIME_WAIT duration.
     bool keeps_port(Time now) const {
         return is_established && !(closed_first && now > *closed_first + time_wait && is_orphan());
     }
 
     bool reads() const { return is_established && !has_sent_fin && peer->under_way <= window; }
 
-    // A local socket would be readable with fewer bytes than SO_RCVLOWAT asks for, so those stay here.
+    // Data is buffered here until it reaches SO_RCVLOWAT, because a Unix socket would become readable earlier.
     bool writes() const {
         if (arrived.empty() || is_closed()) return false;
         size_t least = std::min<size_t>(timeouts.options.low_water, largest_packet), size = 0;
@@ -81,7 +81,7 @@ public:
         or_raise(epoll_ctl(*poll_, EPOLL_CTL_ADD, requests.socket(), &event));
     }
 
-    // None if both ends of its connection are closed and freed. A packet then has no effect.
+    // Return null if both ends of the connection were closed and freed. A packet then has no effect.
     End* find(int64_t number) {
         auto found = all_.find(number);
         return found == all_.end() ? nullptr : &found->second;
@@ -113,7 +113,7 @@ public:
     }
 
 protected:
-    static constexpr int64_t handovers = -1;  // stands for the tracer's socket among the numbers of ends
+    static constexpr int64_t handovers = -1;  // the epoll key of the tracer's socket
 
     Timers& timers_;
     Requests& requests_;
@@ -144,7 +144,7 @@ protected:
         return numbers;
     }
 
-    // Plans an action on the end, which does not happen if the end is freed by then.
+    // Schedule an action on the end. It is skipped if the end is freed first.
     template <class Action>
     void plan(End& end, Time delay, Action action) {
         timers_.plan(delay, [this, number = end.number, action] {
@@ -171,9 +171,9 @@ protected:
 
 private:
     tracer::Descriptor poll_;
-    std::map<int64_t, End> all_;  // by their numbers, which is the order in which they were made
+    std::map<int64_t, End> all_;  // by number, and thus in creation order
     std::vector<int64_t> finished_;
-    std::map<Port, Time> kept_ports_;  // until when closed connections keep each
+    std::map<Port, Time> kept_ports_;  // when each port leaves TIME_WAIT
 
     void watch(End& end, uint32_t events) {
         if (events == end.events) return;

@@ -28,7 +28,7 @@ Ref tuple_of(Values&&... values) {
     return Ref(PyTuple_Pack(sizeof...(values), static_cast<PyObject*>(to_python(std::forward<Values>(values)))...));
 }
 
-// An argument or a result from Python, which becomes the type that is asked for.
+// A Python argument or result, converted on demand.
 class Value {
 public:
     explicit Value(Ref object) : object_(std::move(object)) {}
@@ -65,14 +65,14 @@ private:
     }
 };
 
-// Calls a function, which may be given up meanwhile. Throws if it raises an error, or was given up before.
+// Call a function, holding a reference during the call. Throw if it raises an exception or was already released.
 template <class... Arguments>
 Value call(const Ref& function, Arguments&&... arguments) {
     if (!function) throw std::logic_error("the tracer is closed");
     return Value(Ref(PyObject_CallObject(Ref::to(function), tuple_of(std::forward<Arguments>(arguments)...))));
 }
 
-// Python finds an attribute much sooner by a text that it has seen before. `literal` must never change.
+// Python looks up attributes much faster by interned strings. `literal` must never change.
 inline PyObject* interned(const char* literal) {
     static std::map<const char*, PyObject*> texts;
     PyObject*& text = texts[literal];
@@ -86,7 +86,7 @@ Value call_method(const Ref& object, const char* name, Arguments&&... arguments)
     return call(Ref(PyObject_GetAttr(object, interned(name))), std::forward<Arguments>(arguments)...);
 }
 
-// Passes on the result of a system call. If the call has failed, raises OSError.
+// Return a system call's result, or raise OSError if it failed.
 template <class Result>
 Result or_raise(Result result) {
     if (result >= 0) return result;

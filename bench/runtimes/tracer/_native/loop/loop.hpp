@@ -1,4 +1,4 @@
-// The loop over the virtual time of one run. Unlike the rest of the tracer, it runs in the bench's process.
+// The virtual-time event loop of one run. Unlike the rest of the tracer, it runs in the bench's process.
 // ../_tracer.pyi describes its methods.
 #pragma once
 #include "connections.hpp"
@@ -151,7 +151,7 @@ private:
     Timers timers_;
     Requests requests_;
     Machines machines_{timers_, requests_};
-    std::deque<Wire> wires_;  // they never move
+    std::deque<Wire> wires_;  // a deque keeps references valid
     Connections connections_{timers_, requests_, machines_};
     Ref take_handover_;
 

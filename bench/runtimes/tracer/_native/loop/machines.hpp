@@ -17,7 +17,7 @@ struct Clock {
         return clamped(__int128(shown) + (now - since) + floored(__int128(now - since) * gain, billion));
     }
 
-    // How long it takes until it shows `time`, if it shows `present` now.
+    // The simulation time until this clock reads `time`, given that it reads `present` now.
     Time delay(Time time, Time present) const {
         return time <= present ? 0 : clamped(-floored((__int128(present) - time) * billion, billion + gain));
     }
@@ -25,14 +25,14 @@ struct Clock {
     static __int128 floored(__int128 dividend, Time divisor) { return dividend / divisor - (dividend % divisor < 0); }
 };
 
-// Its own times are by its clock.
+// Time fields are on the machine's clock.
 struct Machine {
     int64_t number;
     Ref hooks;  // `MachineHooks` in ../_tracer.pyi
     bool is_on_network;
     Clock clock;
     Time wall_origin;
-    bool reports_all = !is_on_network;  // whether Python is told of each slice, or only of those with news
+    bool reports_all = !is_on_network;  // whether Python is notified of every slice, or only of notable ones
     int watched = -1;                   // if this descriptor is readable at the end of a slice, `hear` is called
     Ref hear;
 
@@ -41,16 +41,16 @@ struct Machine {
     uint64_t starts = 0;
     std::string input;
     Time free = 0;                  // when its last slice ends, or its programs begin
-    std::optional<Time> wakes;      // when its next slice is planned
-    bool is_before_moment = false;  // its last slice ends at a moment of its disk, which time has not reached
-    bool is_due = false;            // a slice was put off until that moment
+    std::optional<Time> wakes;      // when its next slice is scheduled
+    bool is_before_moment = false;  // its last slice ends at a disk event that is still in the future
+    bool is_due = false;            // a slice was deferred until that event
 };
 
 class Machines {
 public:
     // Is called after each slice of a machine on the network, with the time at which the slice ends.
     std::function<void(Machine&, Time)> collect;
-    // Is set when Python has been told something for which it may be waiting.
+    // Set after a callback that Python may be waiting for.
     bool has_news = false;
 
     Machines(Timers& timers, Requests& requests) : timers_(timers), requests_(requests) {}
@@ -80,18 +80,18 @@ public:
         machine.clock = {timers_.now(), time_of(machine), gain};
     }
 
-    // Plans a slice as soon as possible.
+    // Schedule a slice as soon as possible.
     void wake(Machine& machine) {
         Time present = time_of(machine);
         plan(machine, std::max(present, machine.free), present);
     }
 
-    // Runs one slice, and plans the next. What the programs have done must not reach others before the slice's end.
+    // Run one slice, and schedule the next. Its effects must not reach other machines before it ends.
     void run(Machine& machine) {
         machine.wakes.reset();
         if (!machine.is_up || machine.is_paused) return;
         if (machine.is_inline) return run_inline(machine);
-        if (machine.is_before_moment) {  // a kill may wait for that moment
+        if (machine.is_before_moment) {  // that event may trigger a kill
             machine.is_due = true;
             return;
         }
@@ -125,7 +125,7 @@ public:
 private:
     Timers& timers_;
     Requests& requests_;
-    std::deque<Machine> all_;  // they never move
+    std::deque<Machine> all_;  // a deque keeps references valid
 
     // The slice takes some time, so that a client whose requests fail at once cannot stop the clock.
     void run_inline(Machine& machine) {

@@ -20,13 +20,13 @@ struct Reply : tracer::Reply {
 
 class Requests {
 public:
-    // The descriptors stay Python's. `choose_processor` returns a processor's number, and `fail` raises an error.
+    // Python keeps ownership of the descriptors. `choose_processor` returns a CPU number, and `fail` raises an error.
     Requests(int socket, int replies, Ref choose_processor, Ref fail)
         : socket_(socket), replies_(replies), choose_processor_(std::move(choose_processor)), fail_(std::move(fail)) {}
 
     int socket() const { return socket_; }
 
-    // `stops` is given each question of the tracer (../points.hpp) with the node's time, and returns the answer.
+    // `stops` receives each tracer query (../points.hpp) with the node's time, and returns the reply.
     template <class Stops>
     Reply ask(tracer::Request request, const std::string& data, Stops stops) {
         if (count_++ % stay == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
@@ -52,14 +52,14 @@ public:
     }
 
 private:
-    static constexpr uint64_t stay = 500;  // after so many requests the kernel may choose another processor
+    static constexpr uint64_t stay = 500;  // the number of requests between CPU choices
 
     int socket_, replies_;
     Ref choose_processor_, fail_;
     uint64_t count_ = 0;
     int64_t processor_ = 0;
 
-    // Other threads of Python run meanwhile, and so do its handlers of signals.
+    // Run a blocking call without the GIL, and run Python's signal handlers when it is interrupted.
     template <class Call>
     static ssize_t blocking(Call system_call) {
         for (;; handle_signals()) {

@@ -10,12 +10,12 @@ namespace bench {
 // The state of the timers of one end.
 struct Timeouts {
     static constexpr Time retransmissions = 924'600 * tracer::millisecond;  // as long as Linux tries (tcp_retries2)
-    static constexpr int longest_pause = 120;  // the seconds between attempts to connect double from 1 up to this
+    static constexpr int longest_pause = 120;  // connect retry intervals double from 1 up to this many seconds
 
     tracer::BenchOptions options = tracer::options_for_bench({});
     std::optional<Time> dialled;           // when the handshake began, until it ends
     uint64_t sent = 0, acknowledged = 0;   // in bytes; a FIN counts as one
-    Time progressed = 0;                   // since when it waits for an acknowledgement
+    Time progressed = 0;                   // when the current wait for an acknowledgement began
     Time last_heard = 0, last_probed = 0;  // when the latest packet came, and when it has last probed
     int unanswered_probes = 0;
 
@@ -26,7 +26,7 @@ struct Timeouts {
         sent += size;
     }
 
-    // The peer has got so many bytes in all.
+    // Record that the peer has received `total` bytes so far.
     void acknowledge(uint64_t total, Time now) {
         acknowledged = total;
         progressed = now;
@@ -43,7 +43,7 @@ struct Timeouts {
         unanswered_probes++;
     }
 
-    // When the end has to act next. Keep-alive rests while data is under way, which is why TCP_USER_TIMEOUT exists.
+    // Return the next timeout. Keep-alive is inactive while data is unacknowledged, hence TCP_USER_TIMEOUT.
     Time due() const {
         if (dialled) return *dialled + std::min(time_of_attempts(), user_timeout() ? user_timeout() : never);
         if (awaits_acknowledgement()) return progressed + (user_timeout() ? user_timeout() : retransmissions);
@@ -52,7 +52,7 @@ struct Timeouts {
         return last_heard + options.idle * tracer::second;
     }
 
-    // Whether an end that is due gives up. Otherwise it sends a probe.
+    // Whether an expired timeout aborts the connection, instead of sending a probe.
     bool gives_up(Time now) const {
         if (dialled || awaits_acknowledgement()) return true;
         if (!user_timeout()) return unanswered_probes >= options.probes;

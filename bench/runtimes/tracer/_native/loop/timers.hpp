@@ -11,7 +11,7 @@ class Timers {
 public:
     Time now() const { return now_; }
 
-    // Events of the same time happen in the order in which they were planned.
+    // Simultaneous events run in the order in which they were scheduled.
     template <class Action>
     void plan(Time delay, Action action) {
         if (is_closed_) return;
@@ -20,7 +20,7 @@ public:
         std::push_heap(heap_.begin(), heap_.end(), is_later);
     }
 
-    // Goes to the next event and lets it happen. If there is none up to `until`, goes to that time and returns false.
+    // Advance to the next event and run it. If there is none up to `until`, advance to that time and return false.
     bool step(Time until) {
         if (heap_.empty() || heap_[0].time > until) {
             if (until != never) now_ = std::max(now_, until);
@@ -34,14 +34,14 @@ public:
         return true;
     }
 
-    // Drops all events, and those that are planned later.
+    // Drop all pending events, and ignore new ones.
     void close() {
         is_closed_ = true;
         std::exchange(heap_, {});
     }
 
 private:
-    // Unlike std::function, it can hold references of Python, which cannot be copied.
+    // Unlike std::function, this can hold move-only Python references.
     struct Event {
         virtual ~Event() = default;
         virtual void happen() = 0;

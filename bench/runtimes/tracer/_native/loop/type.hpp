@@ -1,4 +1,4 @@
-// The loop as a type of Python.
+// The Python type that wraps `Loop`.
 #pragma once
 #include "loop.hpp"
 
@@ -47,7 +47,7 @@ inline PyObject* new_loop(PyTypeObject* type, PyObject* arguments, PyObject*) {
     });
 }
 
-// The collector does not see the loop's references. `close` gives up those that lead back to it.
+// The garbage collector cannot see the loop's references, so `close` breaks the cycles.
 inline void free_loop(PyObject* object) {
     PyTypeObject* type = Py_TYPE(object);
     delete reinterpret_cast<LoopObject*>(object)->loop;

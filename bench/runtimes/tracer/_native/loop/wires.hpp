@@ -1,10 +1,10 @@
-// The directions between machines, as far as no fault acts on them. ../../wire.py has the faults.
+// Wires are the one-way links between machines. This is their fault-free path; ../../wire.py applies faults.
 #pragma once
 #include "functions.hpp"
 
 namespace bench {
 
-// The kinds of packets of a connection, as in `Flag` of ../../wire.py.
+// The TCP packet types, as in `Flag` in ../../wire.py.
 enum class Flag : char { syn = 'S', syn_ack = 'A', data = 'D', fin = 'F', rst = 'R', ack = 'K', probe = 'P' };
 
 inline Ref to_python(Flag flag) { return to_python(int64_t(flag)); }
@@ -19,7 +19,7 @@ struct Packet {
 struct Wire {
     Ref hooks;  // `WireHooks` in ../_tracer.pyi
     std::string label;
-    Ref random;  // draws a number below 1; None for a wire within one machine
+    Ref random;  // returns a number in [0, 1); None for a wire within one machine
     Time fastest, slowest;
     bool is_tapped;           // Python is told of each packet that is delivered
     bool is_blocked = false;  // nothing passes, so acknowledgements have to be packets

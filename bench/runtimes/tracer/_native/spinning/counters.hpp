@@ -34,7 +34,7 @@ namespace tracer {
 constexpr int locks_per_turn = 100'000;  // They really take a few milliseconds.
 
 struct __attribute__((packed)) Counter {
-    Word instruction = 0x9090909090909090;  // the function's first one, if a jump has taken its place
+    Word instruction = 0x9090909090909090;  // the function's first instruction, if a jump replaced it
     uint8_t jump[6] = {0xff, 0x25};         // to the address that follows
     Word function = 0;
     Word count = shared_address(&page->locks_left);
@@ -63,7 +63,7 @@ Word address_in(const std::string& path, Find find) {
     return entry->second;
 }
 
-// The loader has mapped the libraries, and has not looked up their symbols yet. So the symbol gets another value.
+// Redirect the pthread_mutex_lock symbol to a counter. The loader has mapped the libraries but not yet resolved it.
 inline void count_locks(Thread& thread) {
     Word address = vdso_address + (1 << 20);
     std::istringstream lines(read_file(proc_path(thread.process, "maps")));
@@ -113,7 +113,7 @@ inline void count_selects(Thread& thread) {
         trace(PTRACE_POKETEXT, thread.id, select, jump | (below_program - select - size_of_jump) << 8);
 }
 
-// arch_prctl, with which a program gives its first thread its own variables, before it runs any code of its own.
+// arch_prctl(ARCH_SET_FS), which sets up the main thread's thread-local storage before any application code runs.
 inline void on_thread_pointer(Thread& thread) {
     if (is_former || !thread.node().stalls.is_server || !std::exchange(thread.process.lacks_counters, false)) return;
     int64_t result = execute(thread, thread.call());

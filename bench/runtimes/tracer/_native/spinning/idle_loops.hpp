@@ -1,7 +1,7 @@
-// Finds a thread that spins on memory, as at a spin lock whose holder stands.
+// Detects a thread that spins on memory, such as on a spin lock whose holder is suspended.
 //
-// Real time decides when the tracer looks. But if each turn of the loop has the same registers as the one before, it
-// does not matter how many turns there were. So the thread is stopped at a fixed step of the loop, and the run repeats.
+// The check happens at a real-time instant. But if every iteration has the same registers, the iteration count does not
+// matter. Stopping the thread at a fixed instruction of the loop therefore keeps the run deterministic.
 #pragma once
 #include "../interface.hpp"
 #include "../waits.hpp"
@@ -9,15 +9,15 @@
 namespace tracer {
 
 constexpr size_t longest_loop = 128;  // instructions
-constexpr size_t equal_turns = 17;    // A counter in memory changes the flags within so many turns.
+constexpr size_t equal_turns = 17;    // A counter in memory changes the flags within this many iterations.
 
 class Stepper {
 public:
-    std::optional<int> status;  // of a stop for another reason than a step
+    std::optional<int> status;  // set if the thread stopped for a reason other than a single step
 
     explicit Stepper(Thread& thread) : thread_(thread) {}
 
-    // Says whether the thread is in an idle loop. It is then at the step whose registers sort first.
+    // Return whether the thread is in an idle loop. If so, leave it at the step whose register state sorts first.
     bool finds_idle_loop() {
         if (!step()) return false;
         std::vector<std::string> turn;
@@ -35,7 +35,7 @@ private:
     Thread& thread_;
     std::string state_;
 
-    // A system call, a breakpoint, pushf and popf would show the steps to the program, or be mistaken for one.
+    // Single-step, except over syscall, int3, pushf and popf, which would expose the stepping or be mistaken for it.
     bool step() {
         user_regs_struct registers;
         trace(PTRACE_GETREGS, thread_.id, 0, &registers);
@@ -55,7 +55,7 @@ private:
     }
 };
 
-// Lets a stopped thread give way if it is in an idle loop. Returns the status of a stop that came in between, if any.
+// Make a stopped thread yield if it is in an idle loop. Return the status of any unrelated stop during the check.
 inline std::optional<int> leave_idle_loop(Thread& thread) {
     Stepper stepper(thread);
     thread.is_in_idle_loop = stepper.finds_idle_loop();

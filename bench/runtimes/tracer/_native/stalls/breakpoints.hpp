@@ -1,5 +1,5 @@
-// Breakpoints at the stall points of a process. One is removed when it is hit, and comes back after a rest. So nothing
-// is stepped over, and the cost does not depend on how often the program passes a point.
+// Breakpoints at a process's suspension points. A hit removes the breakpoint, which is re-armed after a cooldown (a
+// *rest*). No single-stepping is needed, and the cost does not depend on how often the program passes a point.
 #pragma once
 #include <cinttypes>
 #include <sstream>
@@ -17,7 +17,7 @@ inline std::string proc_path(const Process& process, const std::string& name) {
     return "/proc/" + std::to_string(process.id) + "/" + name;
 }
 
-// Unlike `store`, this file can change code.
+// Return a descriptor for /proc/PID/mem. Unlike `store`, it can modify code.
 inline int memory_of(Process& process) {
     auto& memory = process.stalls.memory;
     if (!memory) memory = std::make_shared<Descriptor>(open(proc_path(process, "mem").c_str(), O_RDWR | O_CLOEXEC));
@@ -95,7 +95,7 @@ inline bool is_mapped(const Process& process, const CodeMapping& mapping) {
     return target_of(proc_path(process, "map_files/" + mapping.range)) == mapping.path;
 }
 
-// Gives breakpoints to the code that has none yet.
+// Set breakpoints in newly mapped code.
 inline void scan_code(Process& process) {
     enter_folders(process.host, process.container);
     auto& mappings = process.stalls.mappings;
@@ -113,7 +113,7 @@ inline void scan_code(Process& process) {
     }
 }
 
-// Brings back the breakpoints whose rest is over at this time.
+// Re-arm the breakpoints whose cooldown has ended by this time.
 inline void end_rests(Process& process, Time time) {
     for (CodeMapping& mapping : process.stalls.mappings) {
         auto first = mapping.resting.begin(), last = mapping.resting.upper_bound(time);
@@ -135,7 +135,7 @@ struct Hit {
     bool is_pause;
 };
 
-// Removes the breakpoint at this address, if it is one of a stall point.
+// Remove and return the suspension breakpoint at this address, if any.
 inline std::optional<Hit> take_breakpoint(Process& process, Word address) {
     for (CodeMapping& mapping : process.stalls.mappings) {
         if (address < mapping.start || address >= mapping.end) continue;
@@ -149,7 +149,7 @@ inline std::optional<Hit> take_breakpoint(Process& process, Word address) {
     return std::nullopt;
 }
 
-// A thread that has stood at this address goes on. That is no further visit.
+// Let a thread that was suspended at this address resume without hitting its breakpoint again.
 inline void let_pass(Process& process, Word address) {
     std::string byte(1, 0);
     if (!read_code(process, address, byte) || uint8_t(byte[0]) != int3) return;

@@ -1,5 +1,5 @@
-// Lets a goroutine stand. Go has one processor here, so a thread that stood would stop all goroutines. Instead the
-// goroutine calls time.Sleep, by the protocol that the runtime offers to debuggers (debugCallV2 in asm_amd64.s).
+// Suspends a goroutine. GOMAXPROCS is 1, so suspending its thread would stop all goroutines. Instead, a call to
+// time.Sleep is injected through the runtime's debugger protocol (debugCallV2 in asm_amd64.s).
 #pragma once
 #include <array>
 
@@ -7,7 +7,7 @@
 
 namespace tracer {
 
-constexpr Time longest_sleep = 50 * millisecond;  // It sleeps several times, because a stall may be ended early.
+constexpr Time longest_sleep = 50 * millisecond;  // Sleep in steps, because a suspension may end early.
 
 inline void push(Thread& thread, user_regs_struct& registers, Word value) {
     store(thread, registers.rsp -= sizeof value, value);
@@ -57,7 +57,7 @@ inline void call_sleep(Thread& thread, user_regs_struct registers, const CodeMap
     set_registers(thread, registers);
 }
 
-// The goroutine may be in another thread by now, whose own registers stay.
+// The goroutine may have moved to another thread, so keep the current thread's own registers.
 inline void restore_goroutine(Thread& thread, const user_regs_struct& present, StandingGoroutine& standing) {
     user_regs_struct registers = standing.registers;
     registers.rip = present.rip;
@@ -70,8 +70,8 @@ inline void restore_goroutine(Thread& thread, const user_regs_struct& present, S
     write_code(thread.process, standing.registers.rip, int3);
 }
 
-// The runtime's last instructions change the flags, which after an atomic instruction say who has got the lock. So the
-// goroutine stops at its point once more. Says whether this hit of a breakpoint is that stop.
+// The runtime's final instructions clobber the flags, which after an atomic instruction record whether the lock was
+// acquired. The goroutine therefore stops at its point again to restore them. Return whether this hit is that stop.
 inline bool restore_flags(Thread& thread, user_regs_struct& registers) {
     auto& all = thread.process.stalls.goroutines;
     auto standing = std::find_if(all.begin(), all.end(), [&](const StandingGoroutine& each) {
@@ -83,7 +83,7 @@ inline bool restore_flags(Thread& thread, user_regs_struct& registers) {
     return true;
 }
 
-// The runtime reports each step of the protocol by a trap. Says whether this trap is such a step.
+// The runtime signals each protocol step with a trap. Handle the step, and return whether this trap was one.
 inline bool follow_debug_call(Thread& thread, const user_regs_struct& registers) {
     enum Step : Word { is_ready = 0, has_returned = 1, is_refused = 8, has_ended = 16 };
     auto& all = thread.process.stalls.goroutines;

@@ -1,5 +1,5 @@
-// Lets one thread stand at a stall point, while the others go on. The bench decides (nemesis/injection/thread_suspender.py).
-// A visit without a stall changes nothing that a program can see: it takes no time, and does not count as a stop.
+// Suspends (*stalls*) one thread while the others keep running, as decided by nemesis/injection/thread_suspender.py.
+// Passing a suspension point without stopping is invisible to programs: it takes no time, and does not count as a stop.
 #pragma once
 #include "../lines/breakpoints.hpp"
 #include "goroutines.hpp"
@@ -12,10 +12,10 @@ struct StallQuestion {
 };
 
 struct StallAnswer {
-    Time stands;      // 0 if the thread goes on
+    Time stands;      // the suspension's duration; 0 for none
     Time rests_until;  // slices that begin earlier do not ask about this point
     int64_t unit;
-    int64_t watches;  // whether all rests end, so that the bench sees what the other threads do meanwhile
+    int64_t watches;  // whether to re-arm all points, so that the bench sees the other threads' progress
 };
 
 inline bool may_stand(const Thread& thread) {
@@ -29,7 +29,7 @@ inline bool is_due(Thread& thread, StallPoint point) {
     return may_stand(thread) && stalls.rests[point] <= stalls.slice;
 }
 
-// A stall ends the slice, so that the bench begins its fault.
+// Ask the bench whether to suspend here. A suspension ends the slice, so that the bench can start its fault.
 inline StallAnswer visit(Thread& thread, StallPoint point) {
     if (!is_due(thread, point)) return {};
     Node& node = thread.node();
@@ -54,7 +54,7 @@ inline Wait& stand(Thread& thread, const StallAnswer& answer) {
     return wait;
 }
 
-// Ends a stall before its time. Says whether a thread can go on now.
+// End a suspension early. Return whether a thread became runnable.
 inline bool end_stall(Node& node, int64_t unit) {
     for (Process& process : node.processes)
         for (Sleeper& each : process.stalls.sleepers)
@@ -67,7 +67,7 @@ inline bool end_stall(Node& node, int64_t unit) {
     return false;
 }
 
-// In code
+// Suspension at breakpoints
 
 inline void prepare_stall_points(Thread& thread) {
     if (!may_stand(thread)) return;
@@ -79,7 +79,7 @@ inline void prepare_stall_points(Thread& thread) {
     end_rests(process, thread.node().stalls.slice);
 }
 
-// A thread that spins while another one stands may be waiting for that one. After some turns, it waits in virtual time.
+// A spinning thread may be waiting for a suspended one. After `free_pauses` iterations, make it wait in virtual time.
 inline void on_pause_instruction(Thread& thread, user_regs_struct registers, CodeMapping& mapping) {
     constexpr int free_pauses = 256, size_of_pause = 2;  // Most locks spin less often before they sleep.
     Time end = never;
@@ -95,7 +95,7 @@ inline void on_pause_instruction(Thread& thread, user_regs_struct registers, Cod
         give_way(thread).deadline = after(std::clamp(end - now(), microsecond, longest_pause));
 }
 
-// The thread has stopped for SIGTRAP. Says whether the trap is ours.
+// Handle a SIGTRAP stop, and return whether the tracer caused it.
 inline bool on_trap(Thread& thread) {
     if (thread.process.stalls.mappings.empty()) return false;
     siginfo_t signal;
@@ -126,7 +126,7 @@ inline bool on_trap(Thread& thread) {
     return true;
 }
 
-// At system calls. The thread's call before tells the places of one call apart, and needs no look at the stack.
+// Suspension at system calls. The thread's previous call distinguishes call sites without inspecting the stack.
 
 inline bool has_stall_points(const Thread& thread) {
     static const std::set<Word> all = {
@@ -140,7 +140,7 @@ inline bool has_stall_points(const Thread& thread) {
     return all.count(thread.call()) && !(thread.process.is_go && thread.call() == SYS_futex);
 }
 
-// The thread is entering a call. Returns its wait, if it stands before that.
+// At system call entry, return the thread's wait if it is suspended there; otherwise null.
 inline Wait* stand_before_call(Thread& thread) {
     if (!may_stand(thread) || !has_stall_points(thread)) return nullptr;
     int32_t call = thread.call(), before = std::exchange(thread.stalls.last_call, call) << 16 | call << 1;
@@ -150,14 +150,14 @@ inline Wait* stand_before_call(Thread& thread) {
     return answer.stands ? &stand(thread, answer) : nullptr;
 }
 
-// The thread is about to run. Returns the point at the end of its call, if the bench wants to hear of that.
+// Before the thread runs, return the suspension point at its call's exit, if that point is armed.
 inline std::optional<StallPoint> point_at_return(Thread& thread) {
     std::optional<StallPoint> point = std::exchange(thread.stalls.at_return, std::nullopt);
     bool is_repeated = thread.registers.rip != thread.stalls.return_address;
     return point && !is_repeated && is_due(thread, *point) ? point : std::nullopt;
 }
 
-// A call that has failed is passed over, because the kernel may be about to restart it for a signal.
+// Failed calls are skipped, because the kernel may be about to restart them after a signal.
 inline void stand_after_call(Thread& thread, StallPoint point) {
     if (result_of(thread) < 0) return;
     if (StallAnswer answer = visit(thread, point); answer.stands) stand(thread, answer);

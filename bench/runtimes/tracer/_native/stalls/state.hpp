@@ -13,26 +13,26 @@
 
 namespace tracer {
 
-// The number of a file of code and a place among its breakpoints, or `at_call` and a number that names a system call.
+// A suspension point: (file number, breakpoint index), or (`at_call`, an encoded system call).
 using StallPoint = std::pair<int32_t, int32_t>;
 constexpr int32_t at_call = -1;
 
 struct Breakpoint {
     uint32_t offset;
-    uint8_t byte;   // the one that it replaces
-    bool is_pause;  // It is no stall point, but the instruction `pause` of a loop that spins.
+    uint8_t byte;   // the original byte
+    bool is_pause;  // marks a spin loop's `pause` instruction instead of a suspension point
 };
 
-// A program or a library, as the bench describes it (../../suspension/callbacks.py). All places are offsets in the file.
+// A program or library, as described by ../../suspension/callbacks.py. Code locations are file offsets.
 struct Code {
     struct {
         int64_t number;
         Word is_interpreter;
         Word debug_call, sleep, system_call;  // functions of Go's runtime, or 0
         Word has_register_arguments;
-        Word pins;  // the place of `locks` in the runtime's record of a thread, or 0
+        Word pins;  // the offset of `locks` in the runtime's thread struct, or 0
     } head{};
-    std::vector<Breakpoint> breakpoints;  // in their order
+    std::vector<Breakpoint> breakpoints;  // sorted by offset
 };
 
 struct CodeMapping {
@@ -40,8 +40,8 @@ struct CodeMapping {
     std::string range, path;  // as /proc/ID/map_files has them
     Word start, end;
     Word origin;                        // the address of the offset 0
-    std::multimap<Time, Word> resting;  // the addresses of removed breakpoints, by the time of their return
-    std::vector<Word> pauses;           // the same for pauses, which return with the next stall
+    std::multimap<Time, Word> resting;  // removed breakpoints' addresses, by re-arm time
+    std::vector<Word> pauses;           // removed `pause` breakpoints, re-armed at the next suspension
 };
 
 struct StandingGoroutine {
@@ -51,7 +51,7 @@ struct StandingGoroutine {
     bool is_returning = false;
 };
 
-// The runtime starts another goroutine, which sleeps in the place of the one that stands.
+// The helper goroutine that the runtime starts to sleep on behalf of the suspended one.
 struct Sleeper {
     int64_t unit;
     Time until;
@@ -75,7 +75,7 @@ struct ProcessStalls {
 
 struct ThreadStalls {
     int32_t last_call = 0;
-    std::optional<StallPoint> at_return;  // of the call in which it is
+    std::optional<StallPoint> at_return;  // the point at the current call's exit
     Word return_address = 0;
 };
 
