@@ -154,7 +154,7 @@ class Simulation:
         return [*messages, f"{untested}, so a missing sync goes undetected in: {files}"]
 
     def skip(self, name: str, time: int) -> None:
-        """Implement `Simulator.skip`."""
+        """Advance all the machine's clocks, as if it had been paused for `time`."""
         self.machines[name].skip(time)
 
     def lose_all(self, name: str) -> None:
