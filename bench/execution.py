@@ -23,7 +23,7 @@ from .diagnosis.servers import with_contacts
 from .run_writer import RunWriter
 from .runner.main_loop import EventRecorder, Progress, drive, watch_of
 from .runner.operation_times import narrowed
-from .runner.preparation import PreparedRun
+from .runner.prepared_run import PreparedRun
 from .runner.run_record import unpromised, warnings_of
 from .runner.runner import Runner
 from .runtimes.kind import RuntimeConfig

@@ -10,7 +10,7 @@ import msgspec
 from splitbrain.reports.formatting.text import truncate_text
 from splitbrain.reports.model.failure import failure_of
 from splitbrain.reports.model.record import Doubt
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 
 from .run import RunResult
 from .runner.replay_command import replay_command

@@ -24,7 +24,7 @@ from .diagnosis.trace_rerun import MOST_EVENTS, WATCHED
 from .execution import execute_test
 from .run_writer import RunWriter
 from .runner.main_loop import watch_of
-from .runner.preparation import PreparedRun
+from .runner.prepared_run import PreparedRun
 from .storage.run_directory import StoredTest
 
 

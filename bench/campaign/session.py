@@ -18,7 +18,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.origin import Origin
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..runtimes.registry import runtime_kind_for

@@ -13,7 +13,7 @@ import click
 from splitbrain.errors import UsageError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.terminal.brief import command_line
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public

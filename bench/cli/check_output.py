@@ -13,7 +13,8 @@ from splitbrain.histories.field_mapping import FieldMapping, command_line
 from splitbrain.reports.formatting.clients import client_names, names_in_file, renamed
 from splitbrain.reports.formatting.labels import verdict_label, verdict_name
 from splitbrain.reports.formatting.text import pluralize, printable
-from splitbrain.reports.terminal.verbose import TONES, Line
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import TONES
 from splitbrain.support import output_file
 
 from ..checking.check_history import CheckResult

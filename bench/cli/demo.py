@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import Budget
 from splitbrain.nemesis.fault import Fault
 from splitbrain.reports.terminal.brief import pass_lines
-from splitbrain.reports.terminal.verbose import Line, headline
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import headline
 from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test

@@ -16,8 +16,8 @@ from splitbrain.reports.formatting.labels import group_name, shown_facts, verdic
 from splitbrain.reports.formatting.text import pluralize, printable
 from splitbrain.reports.model.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.terminal.event_table import conclusion_lines
+from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.terminal.verbose import (
-    Line,
     event_lines,
     finding_lines,
     headline,

@@ -11,7 +11,7 @@ import click
 
 from splitbrain.errors import UsageError
 from splitbrain.reports.formatting.text import encodable, pluralize, truncate_text
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support import output_file, shell
 from splitbrain.support.interrupts import INTERRUPTS
 

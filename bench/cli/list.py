@@ -17,7 +17,7 @@ from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.external.catalogue import DATABASES, missing_driver
 from splitbrain.systems.system import System
 

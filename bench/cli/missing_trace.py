@@ -11,7 +11,8 @@ from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition import catalogue
 from ..run_writer import report_of
-from ..runner.preparation import PreparedRun, prepare
+from ..runner.preparation import prepare
+from ..runner.prepared_run import PreparedRun
 from ..runner.replay_command import replay_command
 from ..runtimes.registry import runtime_kind_for
 from ..storage.file_names import REPORT

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support import shell
 from splitbrain.support.interrupts import INTERRUPTS
 

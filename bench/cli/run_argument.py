@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from splitbrain.errors import RunDirectoryError
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 
 from ..exit_codes import INVALID
 from ..storage.run_directory import LATEST, find_run

@@ -18,7 +18,8 @@ from ..campaign.execution.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
-from ..runner.preparation import deploy, families, resolve, scheduled
+from ..runner.preparation import families, resolve, scheduled
+from ..runner.prepared_run import deploy
 from ..runtimes.registry import kind_of
 from ..search.sizes import SIZES
 from . import completion, former_names

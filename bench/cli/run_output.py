@@ -11,7 +11,8 @@ from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.model.checked_run import CheckedRun
 from splitbrain.reports.model.record import RunRecord
 from splitbrain.reports.terminal import brief as digest
-from splitbrain.reports.terminal.verbose import Line, details, headline
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import details, headline
 from splitbrain.support.interrupts import INTERRUPTS
 
 from ..definition.test import Test

@@ -13,7 +13,8 @@ from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.metrics.search_cost import SearchCost
 from splitbrain.reports.model.failure import UNWEIGHED
 from splitbrain.reports.terminal.brief import command_line
-from splitbrain.reports.terminal.verbose import TONES, Line
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import TONES
 from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 

@@ -14,7 +14,7 @@ from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.formatting.text import printable
 from splitbrain.reports.html.run_page import render
 from splitbrain.reports.html.viewer import redaction
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.reports.trace.storage import TRACE
 from splitbrain.support import output_file
 

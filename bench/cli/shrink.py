@@ -14,7 +14,7 @@ from splitbrain.reports.counterexample.explain import explain
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import pluralize
 from splitbrain.reports.model.checked_run import shrinkage
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.model.record import RunRecord
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 
 from ..definition.defaults import defaults_of
 from ..definition.test import Test

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.models.stale_or_lost import MAYBE_STALE
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.model.violation import Violation
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.systems import large_values
 
 from ..definition.catalogue import STALE_READS

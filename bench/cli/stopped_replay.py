@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from splitbrain.reports.formatting.times import TimeFormat
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support.units import SECOND
 
 from ..definition.test import Test

@@ -13,7 +13,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.reports.formatting.labels import verdict_name
 from splitbrain.reports.formatting.text import printable
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.systems.database import programs_of
 
 from ..campaign.grouping.versions import Tally, comparisons

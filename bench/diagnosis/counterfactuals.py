@@ -14,7 +14,7 @@ from splitbrain.reports.model.failure import inner_failures
 from splitbrain.reports.model.record import RunRecord
 
 from ..checking.guarded_checker import Guarded
-from ..runner.preparation import PreparedRun
+from ..runner.prepared_run import PreparedRun
 from .rerun import Noise, varied
 
 DRAWS: Final = 16

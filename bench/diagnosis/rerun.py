@@ -17,7 +17,7 @@ from ..checking.finished_run import FinishedRun, RunnerSummary
 from ..checking.live_check import LiveChecker
 from ..runner.main_loop import EventRecorder, drive, watch_of
 from ..runner.operation_times import narrowed
-from ..runner.preparation import PreparedRun
+from ..runner.prepared_run import PreparedRun
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop

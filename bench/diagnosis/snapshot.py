@@ -16,7 +16,7 @@ from splitbrain.reports.formatting.times import TimeFormat
 from ..checking.live_check import LiveChecker
 from ..runner.main_loop import EventRecorder, Progress, drive
 from ..runner.operation_times import narrowed
-from ..runner.preparation import PreparedRun
+from ..runner.prepared_run import PreparedRun
 from ..runner.runner import Runner
 from ..runtimes.kind import RuntimeConfig
 from ..runtimes.nested_loop import own_loop

@@ -15,7 +15,7 @@ from splitbrain.reports.traffic.execution import Execution
 
 from ..checking.finished_run import FinishedRun
 from ..definition.catalogue import bundled
-from ..runner.preparation import PreparedRun
+from ..runner.prepared_run import PreparedRun
 from ..runtimes.tracer.lines.project import Project
 from ..runtimes.tracer.lines.recorder import LineRecording
 from ..runtimes.tracer.lines.tables import LineTables

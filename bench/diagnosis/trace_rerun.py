@@ -29,7 +29,7 @@ from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..checking.live_check import LiveChecker
-from ..runner.preparation import PreparedRun
+from ..runner.prepared_run import PreparedRun
 from ..runtimes.runtime import InspectedRuntime
 from ..runtimes.simulated.programs import Programs
 from .counterfactuals import Counterfactuals

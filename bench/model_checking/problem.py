@@ -15,7 +15,8 @@ from ..definition.catalogue import is_solution
 from ..definition.generators import Context, Request
 from ..definition.test import Test
 from ..definition.workload import Calls
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..runtimes.registry import kind_of
 
 LINEARIZABLE: Final = "linearizable"

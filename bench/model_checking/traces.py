@@ -8,7 +8,7 @@ from msgspec import structs
 from splitbrain.nemesis.fault import Fault
 from splitbrain.reports.formatting.labels import verdict_label
 from splitbrain.reports.formatting.text import format_value, pluralize
-from splitbrain.reports.terminal.verbose import Line
+from splitbrain.reports.terminal.line import Line
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.moves import times

@@ -16,7 +16,7 @@ from .controllers.churn import ChurnController
 from .controllers.node_churn import NodeWalkCourse
 from .fault_phase import contacts_of
 from .plan_kind import PlanKind, Steering
-from .preparation import PreparedRun, deploy
+from .prepared_run import PreparedRun, deploy
 from .requests.churn import ChurnRequests
 from .requests.pending_reads import PendingReads
 from .requests.read_only import reads_of

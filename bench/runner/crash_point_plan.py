@@ -13,7 +13,7 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .controllers.crash_points import CrashPointController
 from .plan_kind import PlanKind, Steering
-from .preparation import PreparedRun
+from .prepared_run import PreparedRun
 from .requests.crash_points import CrashPointRequests
 from .requests.read_only import reads_of
 

@@ -16,7 +16,7 @@ from ..definition.workload import Calls, Workload
 from .controllers.stepped import SteppedController
 
 if TYPE_CHECKING:
-    from .preparation import PreparedRun
+    from .prepared_run import PreparedRun
 
 
 class Entry(NamedTuple):

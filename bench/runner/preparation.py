@@ -27,8 +27,7 @@ from ..runtimes.nodes.host import messages_of
 from ..runtimes.provenance import Provenance, commits_of
 from ..runtimes.registry import kind_of
 from .plan_kind import plan_kind
-from .prepared_run import PreparedRun as PreparedRun
-from .prepared_run import deploy as deploy
+from .prepared_run import PreparedRun, deploy
 
 
 def prepare(

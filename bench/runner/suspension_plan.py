@@ -4,7 +4,7 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.plan import Plan
 
 from .plan_kind import PlanKind
-from .preparation import PreparedRun
+from .prepared_run import PreparedRun
 
 
 class StallPlan(PlanKind):

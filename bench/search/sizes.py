@@ -11,7 +11,8 @@ from splitbrain.nemesis import search_tuning
 
 from ..definition.defaults import defaults_of
 from ..definition.test import Test
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 
 SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 

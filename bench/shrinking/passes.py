@@ -26,7 +26,8 @@ from splitbrain.support.units import MILLISECOND
 from ..definition.catalogue import TESTS
 from ..definition.generators import Request
 from ..definition.test import Test
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
 
 T = TypeVar("T")

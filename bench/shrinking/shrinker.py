@@ -8,7 +8,8 @@ from typing import Final
 from ..definition.catalogue import reading_once
 from ..investigation import Investigation
 from ..run import RunResult
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..runtimes.registry import runtime_kind_for
 from ..runtimes.simulated.programs import Programs
 from ..time_budget import OutOfTime

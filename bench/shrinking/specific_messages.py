@@ -19,7 +19,8 @@ from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Fault
 
 from ..definition.test import Test
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..runtimes.nodes.host import messages_of
 from ..runtimes.nodes.links import NetworkProfile
 from .failure_hints import FailureHints

@@ -24,7 +24,8 @@ from splitbrain.nemesis.search_tuning import MOST
 
 from ..definition.test import Test
 from ..run import RunResult
-from ..runner.preparation import deploy, resolve
+from ..runner.preparation import resolve
+from ..runner.prepared_run import deploy
 from ..search.risky_settings import Run, with_aim
 
 STRETCHES: Final = (1, 2, 4)

@@ -14,7 +14,8 @@ from ..model.record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord, S
 from ..model.trace_summary import TableRow, TraceSummary
 from ..model.violation import Violation
 from .event_table import conclusion_lines, state_lines, table_lines
-from .verbose import TONES, Line, evidence_lines, finding_lines, headline, place_lines, raw_response_lines
+from .line import Line
+from .verbose import TONES, evidence_lines, finding_lines, headline, place_lines, raw_response_lines
 
 MOST_EVIDENCE_LINES: Final = 12
 LABEL_WIDTH: Final = len("Reproduce:  ")

@@ -11,8 +11,7 @@ from splitbrain.nemesis.display import format_fault_detail
 from ..formatting.labels import fault_name, shown_facts, verdict_label, verdict_name
 from ..formatting.text import duration, pluralize, sanitize_text, truncate_text
 from ..formatting.times import TimeFormat
-from .line import Line as Line
-from .line import Tone as Tone
+from .line import Line, Tone
 
 if TYPE_CHECKING:
     from rich.text import Text

@@ -17,7 +17,7 @@ from ..events.values import has_key, path_text, text
 from ..formatting.text import pluralize, printable, truncate_text
 from ..model.trace_summary import TableRow
 from ..terminal.event_table import Columns, milliseconds
-from ..terminal.verbose import Line
+from ..terminal.line import Line
 from .index import Index
 
 MOST_LINES: Final = 6

@@ -20,7 +20,7 @@ from splitbrain import (
     run,
 )
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import deploy
+from splitbrain.bench.runner.prepared_run import deploy
 from splitbrain.bench.runner.run_record import unpromised
 
 numpy = pytest.importorskip("numpy")

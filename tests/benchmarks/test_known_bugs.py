@@ -9,7 +9,8 @@ from known_bugs import Attempt, benchmark, cell, home_of, search
 
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.runner.preparation import deploy, families, resolve
+from splitbrain.bench.runner.preparation import families, resolve
+from splitbrain.bench.runner.prepared_run import deploy
 from splitbrain.bench.runtimes.registry import kind_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect

@@ -17,7 +17,8 @@ from splitbrain.systems import system as contract
 
 from ...definition import catalogue
 from ...definition.test import Test
-from ...runner.preparation import deploy, resolve
+from ...runner.preparation import resolve
+from ...runner.prepared_run import deploy
 from ...runtimes.registry import runtime_kind_for
 from ...runtimes.services.machine.modules import OURS, named_services
 from .row import Arcs

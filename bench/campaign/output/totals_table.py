@@ -6,7 +6,8 @@ from typing import Final
 
 from splitbrain.reports.formatting.text import sanitize_text
 from splitbrain.reports.model.run_counts import RunCounts
-from splitbrain.reports.terminal.verbose import Line, aligned
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import aligned
 
 from ..grouping.tally import Tally
 

@@ -15,7 +15,7 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.events.files import as_json
 from splitbrain.reports.formatting.labels import group_name, status_name
 from splitbrain.reports.model.origin import Origin
-from splitbrain.reports.terminal.verbose import Tone
+from splitbrain.reports.terminal.line import Tone
 
 from ..grouping.statuses import FAILING, STATUSES, Status
 

@@ -18,7 +18,8 @@ from splitbrain.systems.random_streams import stream
 
 from ...definition.catalogue import is_users
 from ...definition.test import Test
-from ...runner.preparation import deploy, resolve
+from ...runner.preparation import resolve
+from ...runner.prepared_run import deploy
 from ...runner.requests.read_only import reads_of
 from ...runner.requests.scenario import plain_writes
 from ..crash_points.planning import is_traced, leaves_faults_open

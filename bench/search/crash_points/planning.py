@@ -17,7 +17,8 @@ from splitbrain.systems.random_streams import stream
 
 from ...definition import catalogue
 from ...definition.test import Test
-from ...runner.preparation import deploy, resolve
+from ...runner.preparation import resolve
+from ...runner.prepared_run import deploy
 from ...runtimes.registry import runtime_kind_for
 from ..coverage_table import CoverageTable
 from ..risky_settings import LARGE_VALUES

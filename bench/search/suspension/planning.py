@@ -12,7 +12,8 @@ from splitbrain.nemesis.planning.planner import stalls_for
 from splitbrain.nemesis.selection import is_swarm, parse
 
 from ...definition.test import Test
-from ...runner.preparation import deploy, plan_of, resolve
+from ...runner.preparation import plan_of, resolve
+from ...runner.prepared_run import deploy
 from ..coverage_table import CoverageTable
 from ..crash_points.planning import first_aim, may_choose_faults
 

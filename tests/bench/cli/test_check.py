@@ -10,7 +10,8 @@ import pytest
 
 from splitbrain.bench.cli import main, terminal
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.reports.terminal.verbose import STYLES, Line
+from splitbrain.reports.terminal.line import Line
+from splitbrain.reports.terminal.verbose import STYLES
 
 NATIVE = "native" if kernel.NATIVE else "not native"
 OURS = """{"format":"splitbrain","version":1}
