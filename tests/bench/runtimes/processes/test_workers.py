@@ -131,7 +131,8 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
     outcomes = [each.outcome for each in result.history.operations]
     assert result, result.record.sentence
     assert outcomes[-20:] == ["ok"] * 20
-    assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 5  # warm-up, the test, probes, last reads
+    # The warm-up, the test, the probes, a read before each write probe, and the final reads.
+    assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 2 + 5
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 from report_viewer import report_viewer
-from source_lines import BUILDS, RUN, build, executed, failed_run, trace_of
+from source_lines import BUILDS, PROGRAMS, RUN, build, executed, failed_run, trace_of
 from traced import needs_tracer, require
 
 from splitbrain import RunResult, run
@@ -32,6 +32,7 @@ PYTHON = f"""printf '#!/bin/sh\\nexec {sys.executable} -I %s/replica.py $1' "$PW
 @pytest.fixture(autouse=True)
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(PROGRAMS)
     monkeypatch.delenv("SPLITBRAIN_SOURCE")
 
 
@@ -40,7 +41,7 @@ def failure(command: str, **options: Any) -> tuple[RunResult, Trace]:
     build(command, Path.cwd())
     defaults = {"faults": "none", "seed": 1, "clients": 2, "keys": 4, "operations": 60, "rate": 1000}
     result = run(
-        "programs.replica.replica_store:system",
+        "replica_store:system",
         "run",
         binaries={"replica": os.path.abspath("replica")},
         **(defaults | options),
