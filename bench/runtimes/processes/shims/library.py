@@ -51,7 +51,7 @@ def _compile(source: Path, into: Path) -> None:
     command = [_compiler(), *OPTIONS, "-o", unfinished, str(source), "-ldl"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        os.unlink(unfinished)
+        Path(unfinished).unlink(missing_ok=True)  # A failed linker removes it.
         first = next((line for line in done.stderr.splitlines() if "error" in line), f"code {done.returncode}")
         raise UsageError(f"{source.stem} shim: {command[0]} cannot compile it ({first}); install gcc and libc6-dev")
     os.chmod(unfinished, 0o755)
