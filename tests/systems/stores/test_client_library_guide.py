@@ -4,12 +4,11 @@ import re
 import runpy
 import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 from traced import needs_tracer, require
-
-from splitbrain.bench.cli.main import run
 
 pytestmark = [needs_tracer, pytest.mark.slow, pytest.mark.servers]
 
@@ -21,7 +20,7 @@ def exit_code_of(commands: str) -> int:
     *builds, test = map(shlex.split, commands.splitlines())
     for build in builds:
         subprocess.run(build, check=True)
-    return run(test[1:])
+    return subprocess.run([sys.executable, "-m", *test]).returncode  # Other tests import a different `kvstore`.
 
 
 def test_the_guide_finds_and_fixes_a_retry_bug(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
