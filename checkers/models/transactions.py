@@ -83,7 +83,7 @@ def blind(operation: Operation) -> Operation | None:
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:
-    """An operation observes the puts of the values that it returned, and the swaps that share one of its keys.
+    """A get or swap observes the puts of the values that it returned, and the swaps that share one of its keys.
 
     Puts and swaps are unconditional, so removing a `multi_put` affects only the values that it wrote.
     """

@@ -504,7 +504,10 @@ def _aimed_at_disk(at: int | Trigger, on: str, start: int, run: Run) -> tuple[in
 
 
 def _aims(family: Family, run: Run) -> Mapping[str, int]:
-    """Return the selector weights. All servers, or a whole group, are stopped only if some group tolerates that."""
+    """Return the selector weights. All servers, or a whole group, are stopped only if some group tolerates that.
+
+    Power failures and runs with `beyond_tolerance` are exempt from this rule.
+    """
     if family == "power":
         return POWER_AIMS
     if FAMILIES[family].rate or family in (*CLOCKS, *PACKETS):

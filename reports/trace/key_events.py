@@ -237,7 +237,7 @@ class _Selection:
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
 
     def _select_ignored_messages(self, node: str) -> None:
-        """Select the last message of each type that the node received from a server but never acted on."""
+        """Of the server message types that the node never acted on, select the last message of the latest two."""
         received = [event for event in self._index.at(node, 0, self._last) if event.kind == "deliver" and event.code]
         effective = {_type(event) for event in received if not _is_missed(event)}
         ignored = [event for event in received if _type(event) not in effective and has_content(event)]
