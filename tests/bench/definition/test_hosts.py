@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from splitbrain.bench.definition.hosts import Host, Remote, parse_host, read_hosts
 from splitbrain.bench.definition.test import Test, run_id
@@ -77,9 +78,9 @@ def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], re
 
 def test_without_paramiko_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [
-        name for name in sys.modules if name.startswith("splitbrain.") and (".ssh" in name or "on_hosts" in name)
+        name for name in sys.modules if name.startswith("splitbrain.") and (".ssh" in name or ".remote_" in name)
     ]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "paramiko", None)
     with pytest.raises(UsageError, match=r"needs paramiko: pip install 'splitbrain\[remote\]'"):
-        run(REMOTE)
+        run(replace(REMOTE, remote=replace(REMOTE.remote, hosts=("127.0.0.1:1", "127.0.0.2:1"))))

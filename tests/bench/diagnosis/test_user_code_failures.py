@@ -49,7 +49,9 @@ def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.
     assert re.fullmatch(r'where names = \["s1"\], number = \d', result.record.crashes[0].traceback[-1])
     trace = trace_of(result)
     (handler,) = selected(trace, id=trace.failure - 1, type="ViewReply", sender="vs")
-    assert re.fullmatch(r"IndexError \(list index out of range\) at \S*test_own_code.py:\d+", handler.errors[0])
+    assert re.fullmatch(
+        r"IndexError \(list index out of range\) at \S*test_user_code_failures.py:\d+", handler.errors[0]
+    )
     calls = [(trace.functions[call.function].name.rpartition(".")[2], call.depth) for call in handler.code]
     assert calls == [("on_ViewReply", 0), ("ask", 1), ("server", 2)]
 
