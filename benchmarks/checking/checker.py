@@ -2,10 +2,10 @@
 
     python benchmarks/checking/checker.py                      # all of it: half an hour
     python benchmarks/checking/checker.py --quick              # a minute
-    python benchmarks/checking/checker.py --only formats       # JSON and CSV of other recorders, against the format
-    `paired` python benchmarks/checking/checker.py --only stale-replica # five values, with timeouts and a bug python
-    benchmarks/checking/checker.py --only ordinary --peer './porcupine {file}' python benchmarks/checking/checker.py
-    --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
+    python benchmarks/checking/checker.py --only formats       # other JSON and CSV formats, against `paired`
+    python benchmarks/checking/checker.py --only stale-replica # five values, with timeouts and a bug
+    python benchmarks/checking/checker.py --only ordinary --peer './porcupine {file}'
+    python benchmarks/checking/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
 It needs Linux. Every cell is a process of its own with its limits; times are processor time (of all threads), the best
 of several rounds; memory is the peak of the whole process, interpreter and history included. The histories are those of

@@ -1,7 +1,8 @@
 """Measures the default search of `splitbrain run --until-failure`, in CPU seconds.
 
     PYTHONHASHSEED=0 python benchmarks/databases/search.py bugs SYSTEM... [--bug NAME]... [--limit 20] [--searches 1]
-    [--shrink] PYTHONHASHSEED=0 python benchmarks/databases/search.py correct SYSTEM... [--limit 300]
+        [--shrink]
+    PYTHONHASHSEED=0 python benchmarks/databases/search.py correct SYSTEM... [--limit 300]
 
 `bugs` searches for each planted bug until a checker rejects the history. Invariants are off, and the search continues
 after a crash. Lost liveness counts only with `--liveness`. With `--invariants`, any failure counts, as it does for
