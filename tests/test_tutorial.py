@@ -87,5 +87,6 @@ def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     (search,) = re.findall(r"^splitbrain (run .*--until-failure)", (DOCS / "how-to/own-service.md").read_text(), re.M)
     assert run(["new", str(tmp_path), "--kind", "service"]) == 0
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "120")  # A narrower table wraps the effect.
     assert run([*search.split(), "--seed", "1", "-j", "1"]) == 1
     assert "raises TimeoutError at store.py:47" in capsys.readouterr().out

@@ -143,6 +143,7 @@ def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> Non
         def test_loaded():
             ours = {name for name in sys.modules if name.startswith("splitbrain")}
             wanted = {"splitbrain.errors", "splitbrain.bench.testing.pytest_plugin", "splitbrain.bench.testing.seeds"}
+            wanted |= {"splitbrain.compat", "splitbrain.compat.module_aliases"}  # for the former entry point
             assert ours == {"splitbrain", "splitbrain.bench", "splitbrain.bench.testing", *wanted}
         """
     )
