@@ -59,8 +59,9 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
     ],
 )
 def test_an_accident_ends_the_run(accident: str, sentence: str, server: Server, tmp_path: Path) -> None:
+    """The program keeps computing. The simulator would skip an idle loop, and finish before the next quota check."""
     with pytest.raises(WorldError, match=sentence):
-        server.run(*PYTHON, f"{accident}\nwhile True: pass")
+        server.run(*PYTHON, f"{accident}\nn = 0\nwhile True: n += 1")
     assert (tmp_path / "run" / "log").stat().st_size <= 10**6
 
 
