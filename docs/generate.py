@@ -21,6 +21,7 @@ import splitbrain
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.keywords import KEYWORD_OF_FIELD
 from splitbrain.bench.definition.test import OPTIONS, Arguments
 from splitbrain.bench.runner.preparation import prepare
 from splitbrain.checkers.anomaly_names import ANOMALIES, anomaly_name
@@ -230,6 +231,8 @@ def _arguments(value: Callable[..., object]) -> str:
     types, meanings = _written_types(value), _meanings(value)
     rows = []
     for name, parameter in inspect.signature(value).parameters.items():
+        if name in KEYWORD_OF_FIELD:  # A former name.
+            continue
         meaning, default = meanings.get(name, ""), _default(parameter, types[name])
         if described := DEFAULT_IN_HELP.search(meaning):
             meaning = meaning.replace(described[0], "")
@@ -277,7 +280,8 @@ def _meanings(value: Callable[..., object]) -> dict[str, str]:
     section = (inspect.getdoc(value) or "").partition("\nArgs:\n")[2]
     meanings = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
     if value is splitbrain.Test:
-        return {name: _as_option(name) for name, option in OPTIONS.items() if option.help} | meanings
+        fields = [name for name, option in OPTIONS.items() if option.help]
+        return {KEYWORD_OF_FIELD.get(name, name): _as_option(name) for name in fields} | meanings
     return meanings
 
 

@@ -379,7 +379,8 @@ class System:
         adapters: Adapters that replace `database` for specific workloads, by workload name.
         cluster: The description of the servers, if they are already running.
         own_workloads: The entries of `workloads` that were passed as objects.
-        world: The default mode: "simulated", or "local" for real mode.
+        world: The former name of `mode`, with "local" for "real".
+        mode: Sets the default for `--mode`: "simulated" or "real".
     """
 
     name: str
@@ -400,9 +401,14 @@ class System:
     cluster: RunningCluster | None = None
     own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
     world: str | None = None
+    mode: str | None = None
 
     def __post_init__(self) -> None:
         """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
+        if self.mode is not None:
+            if self.mode not in ("simulated", "real"):
+                raise argument_error('System.mode must be "simulated" or "real"', self.mode)
+            object.__setattr__(self, "world", "local" if self.mode == "real" else self.mode)
         argument: Any = self.workloads
         workloads = (
             (argument,)

@@ -89,11 +89,15 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
 
 
 def _current(table: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the table with former key names replaced by the current ones."""
-    for former, current in RENAMED.items():
-        if former in table and current in table:
-            raise UsageError(f"{former} is the former name of {current}: remove one of them")
-    return {RENAMED.get(name, name): value for name, value in table.items()}
+    """Spell each key like its command-line option: `fail_on` and the former `goal` both become `fail-on`."""
+    keys: dict[str, str] = {}
+    for key in table:
+        dashed = key.replace("_", "-")
+        option = RENAMED.get(dashed, dashed) if dashed in _OPTIONS else key
+        if option in keys:
+            raise UsageError(f"{keys[option]} and {key} are the same option: remove one of them")
+        keys[option] = key
+    return {option: table[key] for option, key in keys.items()}
 
 
 def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
@@ -102,7 +106,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
         if name not in OWN and name not in _OPTIONS:
             if _is_command_line_option(name):
                 raise UsageError(f"{name} cannot be set in a campaign file: pass --{name} on the command line")
-            close = get_close_matches(name, (*OWN, *_OPTIONS), 1)
+            close = get_close_matches(name, {*OWN, *_OPTIONS} - RENAMED.keys(), 1)
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
             raise UsageError(f"unknown key {name!r}{hint}")
     if SYSTEM not in table:

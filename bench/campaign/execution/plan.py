@@ -12,6 +12,7 @@ from splitbrain.errors import SplitbrainError
 from splitbrain.reports.formatting.text import duration, variant
 
 from ...definition import arguments, catalogue
+from ...definition.keywords import as_keyword
 from ...definition.test import OPTIONS, Test
 from ...runtimes.registry import runtime_kind_for
 from .job import Job
@@ -95,4 +96,5 @@ def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
             if option.convert is arguments.pairs:
                 yield variant(None, value)
             else:
-                yield f"{name}={duration(value) if option.convert is arguments.duration else value}"
+                keyword, value = as_keyword(name, value)
+                yield f"{keyword}={duration(value) if option.convert is arguments.duration else value}"

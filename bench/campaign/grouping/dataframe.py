@@ -28,17 +28,20 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     The columns are the fields of `results.jsonl`, `passed`, `verdict`, and the remaining fields of `Test`, with its
     `operations` renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
     `options.reads` and `tested.failovers`. The campaign may still be running. Raises RunDirectoryError if the directory
-    cannot be read.
+    cannot be read. The columns `world` and `goal` are the former spellings of `mode` and `fail_on`.
 
     Nested values such as `origin` are objects, so pass `default_handler=msgspec.to_builtins` to `to_json`.
     """
     if not isinstance(directory, str | PathLike):
         raise argument_error("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
-    tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
+    planned = [job.test for job in read_about(Path(directory)).plan.tests]
+    tests = [_columns_of(test) for test in planned]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
     of_tests = (name for test in tests for name in test)
-    names = dict.fromkeys((*ResultRow.__struct_fields__, "passed", *TESTED, *of_tests, "verdict"))
+    names = dict.fromkeys((*ResultRow.__struct_fields__, "passed", *TESTED, *of_tests, "verdict", "mode", "fail_on"))
     del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
+    for columns, test in zip(tests, planned, strict=True):
+        columns.update(mode=test.mode, fail_on=test.fail_on)
     records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
     return pd.DataFrame(records, columns=list(names))
 

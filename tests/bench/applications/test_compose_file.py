@@ -233,7 +233,7 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
     monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name: f"the cluster of {name}")
     assert catalogue.system("compose.yaml") == "the cluster of compose.yaml"
     assert repr(Test("compose.yaml", world="simulated", seed=1)) == (
-        "Test(system='compose.yaml', workload='tests', seed=1, world='simulated')"
+        "Test(system='compose.yaml', workload='tests', seed=1, mode='simulated')"
     )
 
 

@@ -50,6 +50,7 @@ def test_each_row_has_the_options_of_its_test(tmp_path: Path, monkeypatch: pytes
 
     results.unlink()
     empty = campaign_results(Path("runs/mine"))
+    assert (set(frame["mode"]), set(frame["fail_on"])) == ({"simulated"}, {"all"})
     assert (len(empty), list(empty.columns)) == (0, list(frame.columns))
 
 
