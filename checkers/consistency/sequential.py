@@ -125,8 +125,8 @@ def _with_writers(register: Versions, operations: Iterable[Operation]) -> tuple[
     work = list(included.values())
     for operation in work:
         writer = register.writers.get(register.access[operation.index].reads)
-        reader = operation if operation.outcome == "ok" else register.readers[register.left(operation)][0]
-        for other in (writer, reader):
+        readers = () if operation.outcome == "ok" else register.readers.get(register.left(operation), ())
+        for other in (writer, *readers[:1]):
             if other is not None and other.index not in included:
                 included[other.index] = other
                 work.append(other)

@@ -200,3 +200,16 @@ def test_a_process_may_retry_an_acquire_that_timed_out(outcome: str, expected: V
     if outcome == "info":
         first = replace(first, outcome="info", return_=None, completed=None)
     assert sequential(mutex()).check(History((first, retry)), Budget()).validity is expected
+
+
+def test_a_violation_may_involve_a_write_that_only_a_timed_out_cas_observed() -> None:
+    write, cas, *reads = of(
+        (0, "write", "x", 1, None),
+        (1, "cas", "x", (1, 2), None),
+        (2, "read", "x", None, 2),
+        (2, "read", "x", None, None),
+    )
+    timed_out = [replace(operation, outcome="info", return_=None, completed=None) for operation in (write, cas)]
+    verdict = sequential(cas_register()).check(History((*timed_out, *reads)), Budget())
+    assert verdict.validity is Validity.INVALID
+    assert verdict.details["operations"] == (0, 1, 2, 3)
