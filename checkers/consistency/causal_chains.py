@@ -90,8 +90,10 @@ class CausalChains:
         return [position for position, skipped in zip(path, is_inner, strict=True) if not skipped]
 
     def _is_in_session(self, one: int, other: int) -> bool:
-        """Return whether one process took the steps in this order. An edge to a read can also point backwards."""
-        return one < other and self._steps[one].process == self._steps[other].process
+        """Return whether process order has the steps in this order. An edge to a read can also point backwards."""
+        first, second = self._steps[one], self._steps[other]
+        has_taken_effect = first.outcome == "ok" or first.index == second.index
+        return one < other and first.process == second.process and has_taken_effect
 
     def _chain(self, anomaly: str, path: Sequence[int], description: str) -> _Chain:
         operations = [*dict.fromkeys(map(self._of, path))]

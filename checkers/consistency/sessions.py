@@ -162,7 +162,7 @@ def _read_of_own_later_write(register: Versions) -> dict[Order, tuple[Step, ...]
     for version, reads in register.readers.items():
         write = register.writers[version]
         for read in reads:
-            if write is not None and read.process == write.process and read.call < write.call:
+            if write is not None and read.outcome == "ok" and read.process == write.process and read.call < write.call:
                 return {"any": (Step(Guarantee.WRITES_FOLLOW_READS.title, read, write),)}
     return {}
 

@@ -7,6 +7,7 @@ from splitbrain.histories.operation import Operation
 
 from ..models.values import canonical
 from .graphs import topological_order
+from .process_order import ProcessOrder
 
 
 class CausalPast:
@@ -14,24 +15,28 @@ class CausalPast:
 
     Each value must have exactly one write. `following` has each operation's direct successors: the next operation of
     its process, and the reads of its value. `unordered` has the operations on or after a cycle. If there are any, the
-    clocks are incomplete.
+    clocks are incomplete. Each lane of the process order (process_order.py) counts as a process.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
+        process_order = ProcessOrder(operations)
+        self._lane_of = process_order.lane_of
         self._writers: dict[Hashable, list[int]] = {}
         self._changes: dict[Hashable, dict[int, list[int]]] = {}
         for position, each in enumerate(operations):
             if each.f != "read":
                 self._writers.setdefault(_version(each), []).append(position)
-                self._changes.setdefault(canonical(each.key), {}).setdefault(each.process, []).append(position)
+                self._changes.setdefault(canonical(each.key), {}).setdefault(self._lane_of[position], []).append(
+                    position
+                )
         self.following: list[list[int]] = [[] for _ in operations]
-        last: dict[int, int] = {}
-        for position, each in enumerate(operations):
-            for before in (last.get(each.process), self.source(position)):
+        last = {self._lane_of[after]: before for before, after in process_order.forks}
+        for position, lane in enumerate(self._lane_of):
+            for before in (last.get(lane), self.source(position)):
                 if before is not None:
                     self.following[before].append(position)
-            last[each.process] = position
+            last[lane] = position
         order = topological_order(self.following, range(len(operations)))
         self.unordered = {*range(len(operations))} - {*order}
         self._clocks: list[dict[int, int]] = [{}] * len(operations)
@@ -47,7 +52,7 @@ class CausalPast:
 
     def precedes(self, one: int, other: int) -> bool:
         """Whether one operation comes causally before another."""
-        return one != other and one <= self._seen(other, self._operations[one].process)
+        return one != other and one <= self._seen(other, self._lane_of[one])
 
     def missed(self) -> Iterator[tuple[int, int]]:
         """Yield (write or delete, read) where the read causally follows the former, but returns a value it replaced."""
@@ -66,11 +71,11 @@ class CausalPast:
                 yield newer[0], read
 
     def _seen(self, position: int, process: int) -> int:
-        return position if self._operations[position].process == process else self._clocks[position].get(process, -1)
+        return position if self._lane_of[position] == process else self._clocks[position].get(process, -1)
 
     def _pass_on(self, position: int, after: int) -> None:
-        process, clock = self._operations[position].process, self._clocks[after]
-        if not clock and process == self._operations[after].process:
+        process, clock = self._lane_of[position], self._clocks[after]
+        if not clock and process == self._lane_of[after]:
             self._clocks[after] = self._clocks[position]
             return
         seen = {**self._clocks[position], process: position}

@@ -19,6 +19,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
+from .process_order import ProcessOrder
 
 HELD: Final = 20_000_000
 """The memory limit: the total number of integers in all stored configurations."""
@@ -63,21 +64,20 @@ class _Search:
     """The search state. Operations are numbered by process, and then in call order.
 
     A configuration is a tuple of each process's next operation number, followed by each object's state number.
+    Each lane of the process order (process_order.py) counts as a process.
     """
 
     def __init__(self, model: Model, operations: Sequence[Operation], links: Iterable[tuple[int, int]]) -> None:
-        processes: dict[int, list[Operation]] = {}
-        for operation in operations:
-            processes.setdefault(operation.process, []).append(operation)
-        self.operations = [operation for session in processes.values() for operation in session]
-        self.processes = len(processes)
-        self.process = [process for process, session in enumerate(processes.values()) for _ in session]
+        process_order = ProcessOrder(operations)
+        self.operations = [operations[position] for lane in process_order.lanes for position in lane]
+        self.processes = len(process_order.lanes)
+        self.process = sorted(process_order.lane_of)
         first = 0
         starts: list[int] = []
         self.ends: list[int] = []
-        for session in processes.values():
+        for lane in process_order.lanes:
             starts.append(first)
-            first += len(session)
+            first += len(lane)
             self.ends.append(first)
         self.goals = starts[:]
         for number, operation in enumerate(self.operations):
@@ -92,7 +92,8 @@ class _Search:
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
         self.before: dict[int, list[int]] = {}
-        for before, after in links:
+        forks = [(operations[before].index, operations[after].index) for before, after in process_order.forks]
+        for before, after in (*links, *forks):
             if before in number_of and after in number_of:
                 self.before.setdefault(number_of[after], []).append(number_of[before])
         self.steps: dict[tuple[int, int], int] = {}
@@ -144,10 +145,6 @@ class _Search:
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
             if possible and not (self.needs and self.needs.takes_away(now, number)):
                 yield self.after(now, number), (number, order)
-            process = self.process[number]
-            if self.operations[number].outcome == "info" and number + 1 < self.ends[process]:
-                # It may have had no effect, so it must not block the later operations of its process.
-                yield (*now[:process], number + 1, *now[process + 1 :]), order
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
         return number not in self.before or all(now[self.process[each]] > each for each in self.before[number])

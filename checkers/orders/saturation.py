@@ -23,6 +23,7 @@ from splitbrain.histories.operation import Operation
 
 from ..models.model import ANY
 from .graphs import components, shortest_path
+from .process_order import ProcessOrder
 from .versions import Versions
 
 Reason = Literal["process", "read", "found-later", "overwritten-later"]
@@ -74,6 +75,8 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
     if sum(len(register.operations) for register in registers) * len(processes) > cells:
         return Saturation(complete=False)
     relation = _Relation(registers)
+    if (len(relation.operations) - 1) * (len(relation.sequences) - 1) > cells:  # Lanes can outnumber processes.
+        return Saturation(complete=False)
     complete = True
     while complete:
         order = relation.in_order()
@@ -103,7 +106,8 @@ class _Relation:
     """The precedence relation on the operations that certainly took effect.
 
     They are numbered from 1. Number 0 writes the initial values, in a separate process. An operation's vector clock
-    counts the operations of each process that are known to precede it, including itself.
+    counts the operations of each process that are known to precede it, including itself. Each lane of the process order
+    (process_order.py) counts as a process.
     """
 
     def __init__(self, registers: Sequence[Versions]) -> None:
@@ -116,12 +120,12 @@ class _Relation:
         present.sort(key=lambda each: each[0].index)
         self.operations: list[Operation | None] = [None, *(operation for operation, _ in present)]
         number = {operation.index: index for index, (operation, _) in enumerate(present, start=1)}
-        processes: dict[int, int] = {}
+        process_order = ProcessOrder([operation for operation, _ in present])
         self.process = [0]
         self.position = [0]
         self.sequences: list[list[int]] = [[0]]
-        for each, (operation, _) in enumerate(present, start=1):
-            process = processes.setdefault(operation.process, len(processes) + 1)
+        for each, lane in enumerate(process_order.lane_of, start=1):
+            process = lane + 1
             if process == len(self.sequences):
                 self.sequences.append([])
             self.process.append(process)
@@ -141,6 +145,8 @@ class _Relation:
         """For each (write, register id), the last reader in each process."""
         for sequence in self.sequences[1:]:
             self.after[0][sequence[0]] = "process"
+        for before, after in process_order.forks:
+            self.after[before + 1][after + 1] = "process"
         for operation, index in present:
             self._add(registers[index], index, number, operation)
 

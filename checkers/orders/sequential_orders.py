@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..models.model import ANY, Model, State
 from ..models.values import canonical
+from .process_order import ProcessOrder
 from .version_graph import ALL, ALWAYS, KNOWN, REAL_TIME, VersionGraph
 from .versions import Versions
 
@@ -32,9 +33,10 @@ def is_sequential(model: Model, operations: Iterable[Operation], order: Sequence
     states: dict[Value, tuple[State, ...]] = {}
     for index in order:
         operation = by_index[index]
-        if last.get(operation.process, -1) > index:
+        if index > last.get(operation.process, -1):
+            last[operation.process] = index
+        elif operation.outcome == "ok":  # Only an operation with an unknown outcome may take effect late.
             return False
-        last[operation.process] = index
         key = model.partition(operation)
         before = states.get(key, (model.initial,))
         after = {canonical(each): each for state in before for each in model.after(state, operation)}
@@ -138,7 +140,7 @@ class _Object:
         self.written = 0
         self.value = register.initial
         self.waiting: list[int] = []
-        """The processes that are blocked on this register."""
+        """The lanes (process_order.py) that are blocked on this register."""
         self.to_find = dict.fromkeys(register.writers, 0)
         """For each value, the number of operations that must still read it before it is overwritten."""
         for each in self.operations:
@@ -173,21 +175,26 @@ def _run(objects: Sequence[_Object]) -> tuple[int, ...] | None:
     steps = sorted(
         ((each, register) for register in objects for each in register.operations), key=lambda step: step[0].index
     )
-    sessions: dict[int, list[tuple[Operation, _Object]]] = {}
-    for operation, register in steps:
-        sessions.setdefault(operation.process, []).append((operation, register))
-    progress = dict.fromkeys(sessions, 0)
+    process_order = ProcessOrder([operation for operation, _ in steps])
+    lanes_after: dict[int, list[int]] = {}
+    for before, after in process_order.forks:
+        lanes_after.setdefault(before, []).append(process_order.lane_of[after])
+    forked_lanes = {lane for lanes in lanes_after.values() for lane in lanes}
+
+    progress = [0] * len(process_order.lanes)
     order: list[int] = []
-    work = list(sessions)
+    work = [lane for lane in range(len(progress)) if lane not in forked_lanes]
     while work:
-        process = work.pop()
-        session = sessions[process]
-        while progress[process] < len(session):
-            operation, register = session[progress[process]]
+        lane = work.pop()
+        positions = process_order.lanes[lane]
+        while progress[lane] < len(positions):
+            position = positions[progress[lane]]
+            operation, register = steps[position]
             if not register.ready(operation):
-                register.waiting.append(process)
+                register.waiting.append(lane)
                 break
-            progress[process] += 1
+            progress[lane] += 1
+            work += lanes_after.get(position, ())
             order.append(operation.index)
             if register.do(operation) and register.waiting:
                 work += register.waiting

@@ -137,7 +137,7 @@ def _in_sequence(
     """Order each operation's version in `before` ahead of the versions in `after` of the session's later operations.
 
     `joint` represents all versions so far. `earlier` excludes the last one, to avoid a path from that version to
-    itself.
+    itself. An operation with an unknown outcome may take effect late, so it does not constrain later operations.
     """
     earlier: int | None = None
     joint: int | None = None
@@ -147,7 +147,7 @@ def _in_sequence(
         source = earlier if newer == last else joint
         if source is not None and newer is not None:
             graph.edges[source].append((newer, why, operation))
-        if older is not None and older != last:
+        if older is not None and older != last and operation.outcome == "ok":
             earlier, last = joint, older
             joint = _joint_after(graph, joint, older, why, operation)
 
