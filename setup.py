@@ -18,7 +18,7 @@ from setuptools.errors import BaseError, CCompilerError
 
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
-MOST_COMPILERS = 4
+MAX_COMPILERS = 4
 """Each compiler process needs about half a gigabyte of memory."""
 REBUILD = (
     "to rebuild, repeat the installation with `--force-reinstall --no-cache-dir` (pip) or `--reinstall --no-cache` (uv)"
@@ -55,14 +55,14 @@ def headers(source: Path) -> set[Path]:
     return found.union(*map(headers, found))
 
 
-def extension(types: Path) -> Extension:
-    """The native module with these types, from `binding.cpp` beside them.
+def extension(stub: Path) -> Extension:
+    """Return the native module of a type stub. Its source is `binding.cpp` in the same folder.
 
-    Without a C++ compiler the installation succeeds all the same, and the module's twin in Python serves.
+    Without a C++ compiler the installation still succeeds, and the module's Python equivalent is used.
     """
-    source = types.with_name("binding.cpp")
+    source = stub.with_name("binding.cpp")
     return Extension(
-        f"{package(types.parent)}.{types.stem}",
+        f"{package(stub.parent)}.{stub.stem}",
         sources=[source.relative_to(ROOT).as_posix()],
         depends=sorted(header.relative_to(ROOT).as_posix() for header in headers(source)),
         language="c++",
@@ -77,7 +77,7 @@ class NativeBuild(build_ext):
 
     def finalize_options(self) -> None:
         super().finalize_options()
-        self.parallel = self.parallel or min(os.cpu_count() or 1, MOST_COMPILERS)
+        self.parallel = self.parallel or min(os.cpu_count() or 1, MAX_COMPILERS)
         self.extensions.sort(key=size, reverse=True)  # so that no core waits for a large module at the end
         if self.editable_mode:  # Otherwise pip gives a new, empty folder each time.
             self.build_lib = str(ROOT / "build" / "editable")
@@ -101,7 +101,7 @@ class NativeBuild(build_ext):
         options = [*shlex.split(os.environ.get("CPPFLAGS", "")), *shlex.split(os.environ.get("CXXFLAGS", ""))]
         options += [*module.extra_compile_args, *(f"-I{folder}" for folder in self.include_dirs), "-fsyntax-only"]
         try:
-            said = subprocess.run(
+            errors = subprocess.run(
                 [*compiler, *options, *module.sources],
                 env=os.environ | {"LC_ALL": "C"},
                 capture_output=True,
@@ -110,7 +110,7 @@ class NativeBuild(build_ext):
             ).stderr
         except FileNotFoundError:
             return f"the C++ compiler `{compiler[0]}` was not found: install one"
-        return next((f"compilation failed: {line}" for line in said.splitlines() if "error:" in line), None)
+        return next((f"compilation failed: {line}" for line in errors.splitlines() if "error:" in line), None)
 
 
 def size(module: Extension) -> int:
@@ -137,15 +137,15 @@ repository = os.environ.get("SPLITBRAIN_REPOSITORY", "").rstrip("/")
 pages = {"Documentation": "README.md", "Changelog": "CHANGELOG.md"}
 
 
-def elsewhere(link: re.Match[str]) -> str:
-    """A link of the README as it works from another site."""
-    image, words, target = link.groups()
+def absolute_link(link: re.Match[str]) -> str:
+    """Rewrite a relative link of the README, so that it works on another site."""
+    image, label, target = link.groups()
     if not repository:
-        return "" if image else words
-    return f"{image}[{words}]({repository}/{'raw' if image else 'blob'}/HEAD/{target})"
+        return "" if image else label
+    return f"{image}[{label}]({repository}/{'raw' if image else 'blob'}/HEAD/{target})"
 
 
-readme = re.sub(r"(!?)\[([^]]*)\]\((?![a-z]+:|#)([^)]+)\)", elsewhere, (ROOT / "README.md").read_text("utf-8"))
+readme = re.sub(r"(!?)\[([^]]*)\]\((?![a-z]+:|#)([^)]+)\)", absolute_link, (ROOT / "README.md").read_text("utf-8"))
 
 setup(
     long_description=readme,
@@ -158,5 +158,5 @@ setup(
     include_package_data=False,
     package_data=dict.fromkeys(packages, DATA) | {"splitbrain": ["py.typed"]},
     cmdclass={"build_ext": NativeBuild},
-    ext_modules=[extension(types) for layer in LAYERS for types in sorted((ROOT / layer).rglob("_native/_*.pyi"))],
+    ext_modules=[extension(stub) for layer in LAYERS for stub in sorted((ROOT / layer).rglob("_native/_*.pyi"))],
 )
