@@ -45,10 +45,9 @@ class _Causal:
         unknown = "" if reads else "no read succeeded, so there is nothing to check"
         repeated_write = repeated(history.operations)
         if repeated_write is not None:
-            anomalies, unknown = (
-                [],
-                f"{format_model_value(repeated_write.input)} was written twice, so reads cannot be matched to writes",
-            )
+            anomalies = []
+            value = format_model_value(repeated_write.input)
+            unknown = f"{value} was written twice, so reads cannot be matched to writes"
         where = "across all keys" if self.together else "(checked per key)"
         return verdict(self.name, anomalies, f"{reads} reads {where} are causally consistent", unknown=unknown)
 
@@ -63,11 +62,11 @@ causal_per_key: Checker = _Causal("causal-per-key", together=False)
 def repeated(operations: Sequence[Operation]) -> Operation | None:
     """Return the first write that repeats a value on its key or writes None, if any."""
     seen = set()
-    for each in operations:
-        if each.f == "write":
-            written = canonical(each.key), canonical(each.input)
-            if written in seen or each.input is None:
-                return each
+    for operation in operations:
+        if operation.f == "write":
+            written = canonical(operation.key), canonical(operation.input)
+            if written in seen or operation.input is None:
+                return operation
             seen.add(written)
     return None
 

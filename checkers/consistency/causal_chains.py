@@ -1,6 +1,12 @@
 """Finds causal consistency violations across keys, and the write guarantees that each one violates.
 
-The *write guarantees* are monotonic writes and writes-follow-reads. A *chain* is a path in the causal order.
+A *chain* is a path in the causal order. This one ends in a stale read:
+
+    p0: write x 1 ──► write y 1
+                          └──► p1: read y 1 ──► read x null
+
+The *write guarantees* are monotonic writes and writes-follow-reads. The chain above relies only on the first, because
+it passes from a write to a later write of the same process, but never from a read to a write.
 """
 
 from collections.abc import Iterator, Sequence
@@ -42,18 +48,22 @@ class CausalChains:
         self._past = CausalPast(self._steps)
 
     def finding(self, wanted: Guarantee) -> Finding:
-        """Check whether a chain violates the `wanted` write guarantee. If `wanted` is 0 or ALL, any chain counts."""
-        doubt = ""
+        """Check whether a chain violates the `required` write guarantee. If that is 0 or ALL, any chain counts."""
+        inconclusive_reason = ""
         for number, chain in enumerate(self._chains()):
             if number == CHAINS:
-                return Finding(Validity.UNKNOWN, doubt or f"causal consistency is violated more than {CHAINS} times")
+                return Finding(
+                    Validity.UNKNOWN, inconclusive_reason or f"causal consistency is violated more than {CHAINS} times"
+                )
             if wanted in (0, ALL, chain.guarantees):
                 return Finding(Validity.INVALID, evidence=chain.evidence)
             if wanted in chain.guarantees:
-                doubt = f"it cannot hold together with the other write guarantee: {chain.evidence.sentences[0]}"
+                inconclusive_reason = (
+                    f"it cannot hold together with the other write guarantee: {chain.evidence.sentences[0]}"
+                )
             elif self._past.unordered and self._is_relied_on(wanted):
-                doubt = f"the check stopped at a cycle in the causal order: {chain.evidence.sentences[0]}"
-        return Finding(Validity.UNKNOWN if doubt else Validity.VALID, doubt)
+                inconclusive_reason = f"the check stopped at a cycle in the causal order: {chain.evidence.sentences[0]}"
+        return Finding(Validity.UNKNOWN if inconclusive_reason else Validity.VALID, inconclusive_reason)
 
     def _is_relied_on(self, guarantee: Guarantee) -> bool:
         """Whether the guarantee orders any two steps."""
@@ -75,7 +85,8 @@ class CausalChains:
             return
         for newer, read in past.missed():
             source = past.source(read)
-            path = [*([] if source is None else self._path(source, newer)[:-1]), *self._path(newer, read)]
+            path_to_newer = [] if source is None else self._path(source, newer)[:-1]
+            path = [*path_to_newer, *self._path(newer, read)]
             what = f"causally follows {named(self._model, self._of(newer))}, which overwrote the value that it read"
             yield self._chain("causally stale read", path, what)
 
@@ -98,7 +109,8 @@ class CausalChains:
     def _chain(self, anomaly: str, path: Sequence[int], description: str) -> _Chain:
         operations = [*dict.fromkeys(map(self._of, path))]
         names = {each.index: f"T{number}" for number, each in enumerate(operations, 1)}
-        links, guarantees = [], Guarantee(0)
+        links = []
+        guarantees = Guarantee(0)
         for edge in pairwise(path):
             one, other = (self._steps[position] for position in edge)
             is_in_session = self._is_in_session(*edge)
@@ -109,17 +121,16 @@ class CausalChains:
                 links.append(f"{names[one.index]} comes before {names[other.index]}, {why}.")
         last = self._of(path[-1])
         headline = f"{named(self._model, last)} {description}"
-        return _Chain(
-            Evidence(last.key, tuple(operations), anomaly, last.index, sentences=(headline, *links)), guarantees
-        )
+        evidence = Evidence(last.key, tuple(operations), anomaly, last.index, sentences=(headline, *links))
+        return _Chain(evidence, guarantees)
 
 
 def _traced(register: Versions) -> Iterator[Operation]:
     """Yield the reads and writes that certainly took effect, with each value replaced by the index of its write."""
-    for each in filter(register.happened, register.operations):
-        access = register.access[each.index]
+    for operation in filter(register.happened, register.operations):
+        access = register.access[operation.index]
         if access.reads in register.writers:
             writer = register.writers[access.reads]
-            yield structs.replace(each, f="read", output=writer and writer.index)
+            yield structs.replace(operation, f="read", output=writer and writer.index)
         if access.writes is not ANY:
-            yield structs.replace(each, f="write", input=each.index)
+            yield structs.replace(operation, f="write", input=operation.index)

@@ -1,7 +1,7 @@
 """Checks single operations at a consistency level below linearizability, and produces counterexamples.
 
 Sequential consistency implies all other levels here. The others depend on which write each read observed. If a value
-does not identify its write, unclear_reads.py tries the candidates.
+does not identify its write, ambiguous_reads.py tries the candidates.
 
 A history does not record the version order, so a session guarantee can rarely be violated in isolation: if a process
 writes 1, writes 2 and reads 1, its writes may have been reordered. Read guarantees are therefore checked assuming the
@@ -63,9 +63,12 @@ class _Consistency(Struct, frozen=True):
     def check(self, history: History, budget: Budget) -> Verdict:
         with without_collector():
             finding = self._finding(history, budget)
-            if finding.validity is Validity.VALID and (doubt := self._doubt_about_clients(history, budget)):
-                finding = Finding(Validity.UNKNOWN, doubt)
-        reason = f"{_TITLES.get(self.name, self.name)} {_SAID[finding.validity]}{finding.why and f': {finding.why}'}"
+            if finding.validity is Validity.VALID and (reason := self._doubt_about_clients(history, budget)):
+                finding = Finding(Validity.UNKNOWN, reason)
+
+        reason = f"{_TITLES.get(self.name, self.name)} {_SAID[finding.validity]}"
+        if finding.why:
+            reason += f": {finding.why}"
         evidence = () if finding.evidence is None else (finding.evidence,)
         return Verdict(self.name, finding.validity, reason, evidence, {"model": self.model.name, "level": self.name})
 
@@ -97,25 +100,27 @@ class _Consistency(Struct, frozen=True):
     def _weaker(self, registers: Sequence[Versions]) -> Finding:
         """Check each key separately, and then the causal chains across keys if the level requires it."""
         required = _GUARANTEES[self.name]
-        broken = (
-            [each for register in registers for each in find_broken(register, version_graph(register))]
-            if required
-            else []
-        )
-        in_any_order = [each for each in broken if each.order == "any"]
-        for each in in_any_order:
-            if _concerns(each, required):
-                return as_violation(self.model, each, f"{self.name} broken")
-        chains = (
-            CausalChains(self.model, registers).finding(required) if not required or required & _OF_WRITES else None
-        )
-        if chains is not None and chains.validity is not Validity.VALID:
-            return chains
-        fails_in_real_time = any(_concerns(each, required) for each in broken)
+        is_causal = self.name == "causal"
+
+        violations: list[SessionViolation] = []
+        if not is_causal:
+            for register in registers:
+                violations += find_broken(register, version_graph(register))
+        in_any_order = [broken for broken in violations if broken.order == "any"]
+        for broken in in_any_order:
+            if _concerns(broken, required):
+                return as_violation(self.model, broken, f"{self.name} broken")
+
+        if is_causal or required & _OF_WRITES:
+            across_keys = CausalChains(self.model, registers).finding(required)
+            if across_keys.validity is not Validity.VALID:
+                return across_keys
+
+        fails_in_real_time = any(_concerns(broken, required) for broken in violations)
         return Finding(
             Validity.VALID,
             "but not if versions are in real-time order" if fails_in_real_time else "",
-            lacks_premise=any(each.guarantees in _premises(required) for each in in_any_order),
+            lacks_premise=any(broken.guarantees in _premises(required) for broken in in_any_order),
         )
 
 

@@ -11,7 +11,9 @@ from splitbrain.histories.operation import Operation
 def is_split(history: History) -> bool:
     """Return whether the loader split a client into several processes, and thus into several sessions."""
     clients = [client for _, client in history.labels.clients]
-    return int in map(type, clients) or len({*clients}) < len(clients)
+    has_renumbered_client = int in map(type, clients)
+    has_repeated_name = len({*clients}) < len(clients)
+    return has_renumbered_client or has_repeated_name
 
 
 def rejoined(history: History) -> History | None:
@@ -22,14 +24,16 @@ def rejoined(history: History) -> History | None:
     """
     if not is_split(history):
         return None
-    client_of, fresh = dict(history.labels.clients), count()
+    client_of = dict(history.labels.clients)
+    new_processes = count()
     last: dict[int | str, Operation] = {}
     operations = []
     for operation in history:
         client = client_of.get(operation.process, operation.process)
         previous = last.get(client)
         joins = operation.outcome != "info" and (previous is None or previous.precedes(operation))
-        operations.append(replace(operation, process=previous.process if joins and previous else next(fresh)))
+        process = previous.process if joins and previous else next(new_processes)
+        operations.append(replace(operation, process=process))
         if joins:
             last[client] = operations[-1]
     return history.with_operations(operations)

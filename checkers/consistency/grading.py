@@ -90,32 +90,41 @@ def grade(history: History, model: Model, budget: Budget, suspects: Collection[V
 def _graded(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None) -> Graded:
     deadline = None if budget.seconds is None else monotonic() + budget.seconds
     by_key, left_out = _judged(model, history, suspects)
-    registers: dict[Value, tuple[Versions, VersionGraph]] = {}
-    broken: list[SessionViolation] = []
+    has_anonymous = history.labels.anonymous > 0
+
+    registers: Sequence[Versions] = ()
     if model.access is not None:
-        chosen = History(tuple(operation for operations in by_key.values() for operation in operations))
-        registers = {each.key: (each, version_graph(each)) for each in versions(model, chosen)}
-        for register, graph in registers.values():
-            broken += find_broken(register, graph, [(each.guarantees, each.order) for each in broken])
-    result = _sequential(model, history, registers, deadline)
-    if result.validity is Validity.VALID and history.labels.anonymous:  # Such operations fit almost any order.
+        selected = History(tuple(operation for operations in by_key.values() for operation in operations))
+        registers = versions(model, selected)
+    graphs = {register.key: (register, version_graph(register)) for register in registers}
+    violations: list[SessionViolation] = []
+    for register, graph in graphs.values():
+        known = [(violation.guarantees, violation.order) for violation in violations]
+        violations += find_broken(register, graph, known)
+
+    result = _sequential(model, history, graphs, deadline)
+    if result.validity is Validity.VALID and has_anonymous:  # Such operations fit almost any order.
         result = Sequential(Validity.UNKNOWN, "some operations have no client")
-    key_by_key = result.validity is not Validity.VALID and result.scope == "all keys" and not left_out
-    key_by_key = key_by_key and not history.labels.anonymous
+
+    key_by_key = False
+    lacks_order_across_keys = result.validity is not Validity.VALID and result.scope == "all keys"
+    if lacks_order_across_keys and registers and not left_out and not has_anonymous:
+        key_by_key = all(_by_itself(model, register, graph) for register, graph in graphs.values())
+
     return Graded(
-        model,
-        result,
-        key_by_key and bool(registers) and all(_by_itself(model, *each) for each in registers.values()),
-        tuple(by_key),
-        left_out,
-        sum(len(readers) for each, _ in registers.values() for readers in each.readers.values()),
-        sum(len(each.unwritten) + len(each.ambiguous) for each, _ in registers.values()),
-        {guarantee.title: status(guarantee, broken) for guarantee in SINGLE} if registers else {},
-        tuple(broken),
-        tuple(measure_register(register) for register, _ in registers.values()),
-        sum(_repeated(register) for register, _ in registers.values()),
-        is_split(history),
-        history.labels.anonymous > 0,
+        model=model,
+        sequential=result,
+        key_by_key=key_by_key,
+        keys=tuple(by_key),
+        left_out=left_out,
+        traced=sum(len(readers) for register in registers for readers in register.readers.values()),
+        untraced=sum(len(register.unwritten) + len(register.ambiguous) for register in registers),
+        guarantees={guarantee.title: status(guarantee, violations) for guarantee in SINGLE} if registers else {},
+        broken=tuple(violations),
+        staleness=tuple(map(measure_register, registers)),
+        repeated=sum(map(_repeated, registers)),
+        split=is_split(history),
+        anonymous=has_anonymous,
     )
 
 
@@ -193,16 +202,19 @@ def lines(graded: Graded) -> tuple[str, ...]:
 def headline(graded: Graded) -> str:
     """Summarize the result in one sentence."""
     result = graded.sequential
-    each = ", but each individual key is sequentially consistent" if graded.key_by_key else ""
+    per_key = ", but each individual key is sequentially consistent" if graded.key_by_key else ""
     if result.validity is Validity.VALID:
         text = "not linearizable, but sequentially consistent"
     elif result.validity is Validity.INVALID:
-        text = f"neither linearizable nor sequentially consistent{each}"
+        text = f"neither linearizable nor sequentially consistent{per_key}"
     else:
-        text = f"not linearizable; unknown whether sequentially consistent ({result.reason}){each}"
+        text = f"not linearizable; unknown whether sequentially consistent ({result.reason}){per_key}"
     if not graded.staleness:
         return text
-    if any(each.least or each.unexplained for each in graded.staleness) or not graded.untraced + graded.repeated:
+
+    has_wrong_read = any(staleness.least or staleness.unexplained for staleness in graded.staleness)
+    is_fully_traced = not graded.untraced and not graded.repeated
+    if has_wrong_read or is_fully_traced:
         return f"{text}; {how_stale(graded.staleness)}"
     return f"{text}; staleness is unknown because values were written more than once"
 
@@ -229,7 +241,9 @@ def _in_words(graded: Graded) -> str:
         return "all hold" if is_held else ", ".join(statuses)
     broken = [text for text, state in zip(statuses, graded.guarantees.values(), strict=True) if state != "held"]
     others = "no other" if broken else "no"
-    return ", ".join((*broken, *[f"{others} violation found, but {caveats}"] * (len(broken) < len(statuses))))
+    if len(broken) == len(statuses):
+        return ", ".join(broken)
+    return ", ".join([*broken, f"{others} violation found, but {caveats}"])
 
 
 def _excluded(state: str) -> str:

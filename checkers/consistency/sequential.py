@@ -79,9 +79,11 @@ def decide(
         impossible = ruled_out(model, register, graph)
         if impossible is not None:
             return impossible
+
     links: Sequence[tuple[int, int]] = ()
     if pairs:
-        all_versions, graphs = [register for register, _ in pairs], [graph for _, graph in pairs]
+        all_versions = [register for register, _ in pairs]
+        graphs = [graph for _, graph in pairs]
         order = guess(all_versions, graphs)
         if order is not None and is_sequential(model, operations, order):
             return _found(operations, order)
@@ -134,6 +136,7 @@ def _with_writers(register: Versions, operations: Iterable[Operation]) -> tuple[
 
 
 def _swapped_twice(register: Versions) -> Iterator[tuple[Operation, Operation]]:
+    """Yield pairs of compare-and-sets that both replaced the same unique value."""
     swaps: dict[Hashable, Operation] = {}
     for operation in register.operations:
         access = register.access[operation.index]

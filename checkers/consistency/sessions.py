@@ -19,9 +19,9 @@ of violation:
 Guarantees that can hold separately but not together are reported as a set. For example, if a process reads another's
 second write and then its first, either the reads went backwards or the writes were reordered.
 
-Each key is checked separately, using traceable values (orders/versions.py). `broken` considers a repeated value only if
-a process misses its own write under every possible writer. The checker also tries each writer (unclear_reads.py). A
-client that takes a new process number after an unknown outcome begins a new session.
+Each key is checked separately, using traceable values (orders/versions.py). `find_violations` considers a repeated
+value only if a process misses its own write under every possible writer. The checker also tries each writer
+(ambiguous_reads.py). A client that takes a new process number after an unknown outcome begins a new session.
 """
 
 from bisect import bisect_left
@@ -97,35 +97,41 @@ def broken(model: Model, history: History) -> tuple[SessionViolation, ...]:
 def find_broken(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
 ) -> Iterator[SessionViolation]:
-    """Yield the minimal sets of violated guarantees, except those that a `known` violation already implies."""
+    """Yield the minimal sets of violated guarantees, unless a `known` violation already implies them."""
     cyclic_nodes = _nodes(graph.cyclic)
-    special_cases = {
+    cycles_outside_graph = {
         Guarantee.READ_YOUR_WRITES: _missed_own_writes(register),
         Guarantee.WRITES_FOLLOW_READS: _read_of_own_later_write(register),
     }
-    reported: list[int] = []
-    orders: tuple[tuple[Order, int], ...] = (("any", ALWAYS), ("real-time", ALWAYS | REAL_TIME))
-    for order, always in orders:
+    base_masks: dict[Order, int] = {"any": ALWAYS, "real-time": ALWAYS | REAL_TIME}
+    reported: list[int] = []  # Sets of guarantees, as bit masks.
+    for order, base_mask in base_masks.items():
         reported += [guarantees.value for guarantees, known_order in known if known_order == order]
-        for guarantee, steps in special_cases.items():
-            if order in steps and {0, guarantee.value}.isdisjoint(reported) and not graph.cycles(always, cyclic_nodes):
+
+        for guarantee, cycles in cycles_outside_graph.items():
+            is_new = order in cycles and not _has_subset(reported, guarantee.value)
+            if is_new and not graph.cycles(base_mask, cyclic_nodes):
                 reported.append(guarantee.value)
-                yield SessionViolation(register.key, guarantee, order, steps[order])
+                yield SessionViolation(register.key, guarantee, order, cycles[order])
+
         nodes = cyclic_nodes
         for sets in _SETS_BY_SIZE:
+            # A guarantee that fails alone is in no larger minimal set, so its edges no longer matter.
             violated_singly = sum(guarantee.value for guarantee in SINGLE if guarantee.value in reported)
-            nodes = _nodes(graph.cycles(always | ALL & ~violated_singly, nodes))
+            nodes = _nodes(graph.cycles(base_mask | (ALL & ~violated_singly), nodes))
             if not nodes:
                 break
             for guarantees in sets:
-                if any(known & guarantees == known for known in reported):
+                if _has_subset(reported, guarantees):
                     continue
-                cyclic = graph.cycles(always | guarantees, nodes)
-                if cyclic:
+                mask = base_mask | guarantees
+                if components := graph.cycles(mask, nodes):
                     reported.append(guarantees)
-                    yield SessionViolation(
-                        register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees)
-                    )
+                    yield SessionViolation(register.key, Guarantee(guarantees), order, _cycle(graph, components, mask))
+
+
+def _has_subset(masks: Iterable[int], superset: int) -> bool:
+    return any(mask & superset == mask for mask in masks)
 
 
 def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
@@ -134,27 +140,41 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
     The read returned either the initial value, or a value whose possible writers had all returned before the process
     called its own last write.
     """
-    calls: dict[Hashable, list[int]] = {}
+    calls: dict[Hashable, list[int]] = {}  # The call positions of each value's writers.
     slowest: dict[Hashable, list[Operation]] = {}  # For each of these calls, the latest-returning writer so far.
     for operation in register.operations:
         value = register.access[operation.index].writes
         calls.setdefault(value, []).append(operation.call)
         writers = slowest.setdefault(value, [])
         writers.append(max((*writers[-1:], operation), key=lambda each: inf if each.return_ is None else each.return_))
-    last_write: dict[int, Operation] = {}
+
     missed: dict[Order, tuple[Step, ...]] = {}
-    for read in (each for each in register.operations if each.outcome == "ok"):
-        access, write = register.access[read.index], last_write.get(read.process)
-        if write is not None and access.reads is not ANY and ANY in (register.left(write), register.found(read)):
-            step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
-            begun = bisect_left(calls.get(access.reads, ()), read.return_ or 0)
-            if not begun and access.reads == register.initial:
-                missed.setdefault("real-time" if access.reads in calls else "any", (step, Step("initial", None, write)))
-            elif begun and (writer := slowest[access.reads][begun - 1]).precedes(write):
+    for write, read in _reads_after_own_writes(register):
+        if ANY not in (register.left(write), register.found(read)):
+            continue  # Both values are traceable, so the graph covers this pair.
+        value = register.access[read.index].reads
+        step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
+        writer_count = bisect_left(calls.get(value, ()), read.return_ or 0)
+        if writer_count:
+            writer = slowest[value][writer_count - 1]
+            if writer.precedes(write):
                 missed.setdefault("real-time", (step, Step("real-time", writer, write)))
-        if access.writes is not ANY:
-            last_write[read.process] = read
+        elif value == register.initial:
+            missed.setdefault("real-time" if value in calls else "any", (step, Step("initial", None, write)))
     return missed
+
+
+def _reads_after_own_writes(register: Versions) -> Iterator[tuple[Operation, Operation]]:
+    """Yield (write, read) for each successful read and the last successful write of its process."""
+    last_write: dict[int, Operation] = {}
+    for operation in register.operations:
+        if operation.outcome != "ok":
+            continue
+        access = register.access[operation.index]
+        if access.reads is not ANY and operation.process in last_write:
+            yield last_write[operation.process], operation
+        if access.writes is not ANY:
+            last_write[operation.process] = operation
 
 
 def _read_of_own_later_write(register: Versions) -> dict[Order, tuple[Step, ...]]:
@@ -185,27 +205,31 @@ def _through(graph: VersionGraph, start: int, component: frozenset[int], mask: i
     """
     edges, versions = graph.edges, graph.versions
 
-    def following(pair: int) -> Iterator[int]:
-        for to, why, _ in edges[pair // 2]:
-            if why & mask and to in component:
-                yield 2 * to + (pair % 2 or start != to < versions)
+    def following(state: int) -> Iterator[int]:
+        for target, label, _ in edges[state // 2]:
+            if label & mask and target in component:
+                is_other_version = target != start and target < versions
+                yield 2 * target + (state % 2 or is_other_version)
 
     path = shortest_path(2 * start, 2 * start + 1, following)
     assert path is not None
-    return [pair // 2 for pair in path]
+    return [state // 2 for state in path]
 
 
 def _steps(graph: VersionGraph, path: Sequence[int], mask: int) -> Iterator[Step]:
+    """Convert a path to steps between versions, skipping the graph's auxiliary nodes."""
     older: Operation | None = None
-    for node, to in pairwise(path):
-        why, operation = next((why, by) for end, why, by in graph.edges[node] if end == to and why & mask)
-        if to >= graph.versions:
+    for node, target in pairwise(path):
+        label, operation = next(
+            (label, witness) for end, label, witness in graph.edges[node] if end == target and label & mask
+        )
+        if target >= graph.versions:
             older = operation or older
             continue
         assert operation is not None
-        if why == SWAPPED:
+        if label == SWAPPED:
             older = operation
-        yield Step(_because(why), None if why == INITIAL else older, operation)
+        yield Step(_because(label), None if label == INITIAL else older, operation)
 
 
 def _because(why: int) -> str:
@@ -261,18 +285,18 @@ def as_violation(model: Model, found: SessionViolation, anomaly: str) -> Finding
 def status(guarantee: Guarantee, found: Sequence[SessionViolation]) -> str:
     """Return `held` (no violation found), `broken`, `broken-in-real-time`, or `not-with:` and the conflicting ones."""
     for order, name in (("any", "broken"), ("real-time", "broken-in-real-time")):
-        if any(each.guarantees in (0, guarantee) and each.order == order for each in found):
+        if any(violated.guarantees in (0, guarantee) and violated.order == order for violated in found):
             return name
-    for each in found:
-        if each.guarantees & guarantee and not any(_says_more(other, each) for other in found):
-            return "not-with:" + ",".join(_titles(each.guarantees & ~guarantee))
+    for violated in found:
+        if violated.guarantees & guarantee and not any(_says_more(other, violated) for other in found):
+            return "not-with:" + ",".join(_titles(violated.guarantees & ~guarantee))
     return "held"
 
 
 def _says_more(one: SessionViolation, two: SessionViolation) -> bool:
     """Return whether `one` subsumes `two`: it has a proper subset of the guarantees, in at least the same orders."""
-    fewer = one.guarantees & two.guarantees == one.guarantees != two.guarantees
-    return fewer and one.order in ("any", two.order)
+    is_proper_subset = one.guarantees in two.guarantees and one.guarantees != two.guarantees
+    return is_proper_subset and one.order in ("any", two.order)
 
 
 def sentence(model: Model, found: SessionViolation) -> str:

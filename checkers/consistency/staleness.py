@@ -65,11 +65,6 @@ def staleness(model: Model, allowed: int = 0) -> Checker:
     return _Staleness(model, allowed)
 
 
-def measure(model: Model, history: History) -> tuple[Staleness, ...]:
-    """Measure each key's staleness, in order of first use. Raise UsageError unless the model is a register."""
-    return tuple(measure_register(register) for register in versions(model, history))
-
-
 class _Dated(Struct, frozen=True):
     """A write, its end time in nanoseconds, and the reads that observed it."""
 
@@ -80,38 +75,41 @@ class _Dated(Struct, frozen=True):
 
 def measure_register(register: Versions) -> Staleness:
     """Measure the staleness of one register."""
-    dated, unexplained = _writes(register)
+    timed_writes, unexplained = _writes(register)
+
     ages: Counter[int] = Counter()
-    stalest: tuple[int, int, Operation | None] = (0, 0, None)
-    for count, overdue, read in _certain_ages(dated):
-        ages[count] += 1
-        if (count, overdue) > stalest[:2]:
-            stalest = count, overdue, read
-    traceable = not register.ambiguous and all(register.left(each) is not ANY for each in _writers(register))
-    writes = [each.write for each in dated]
-    least, most = _bounds(writes, stalest[0]) if traceable else (stalest[0], None)
+    stalest: Operation | None = None
+    stalest_age = stalest_overdue_ns = 0
+    for read_age, overdue_ns, read in _certain_ages(timed_writes):
+        ages[read_age] += 1
+        if (read_age, overdue_ns) > (stalest_age, stalest_overdue_ns):
+            stalest, stalest_age, stalest_overdue_ns = read, read_age, overdue_ns
+
+    is_traceable = not register.ambiguous and all(register.left(write) is not ANY for write in _writers(register))
+    writes = [timed.write for timed in timed_writes]
+    least, most = _bounds(writes, stalest_age) if is_traceable else (stalest_age, None)
     return Staleness(
         key=register.key,
         least=least,
         most=most,
         ages=dict(sorted(ages.items())),
-        stalest=stalest[2],
-        overdue=stalest[1],
+        stalest=stalest,
+        overdue=stalest_overdue_ns,
         unexplained=unexplained,
     )
 
 
-def _bounds(writes: Sequence[Write], certain: int) -> tuple[int, int]:
-    """Return lower and upper bounds on the greatest age, given that some read is at least `certain` writes old."""
-    most = age(writes, by_zone(writes))
-    if most == certain or most == 0:
-        return most, most
-    if certain < 2:
+def _bounds(writes: Sequence[Write], lower: int) -> tuple[int, int]:
+    """Return lower and upper bounds on the greatest age, given that some read is at least `lower` writes old."""
+    upper = age(writes, by_zone(writes))
+    if upper == lower or upper == 0:
+        return upper, upper
+    if lower < 2:
         order = no_older_than_one(writes)
         if order is not None:
             return 1, age(writes, order)
-        certain = 2
-    return certain, min(most, age(writes, by_end(writes)), age(writes, by_need(writes)))
+        lower = 2
+    return lower, min(upper, age(writes, by_end(writes)), age(writes, by_need(writes)))
 
 
 def _writers(register: Versions) -> Iterator[Operation]:
@@ -121,10 +119,10 @@ def _writers(register: Versions) -> Iterator[Operation]:
 def _writes(register: Versions) -> tuple[list[_Dated], int]:
     """Return the writes that certainly took effect, initial value first, and the number of unexplained reads."""
     unexplained = len(register.unwritten)
-    dated = []
+    timed_writes = []
     if register.initial in register.writers:
         readers = tuple(register.readers.get(register.initial, ()))
-        dated.append(_Dated(Write(-1, -1, _seen(readers)), 0, readers))
+        timed_writes.append(_Dated(Write(-1, -1, _seen(readers)), 0, readers))
     for writer in _writers(register):
         all_readers = register.readers.get(register.left(writer), ())
         readers = tuple(each for each in all_readers if not each.precedes(writer))
@@ -133,8 +131,8 @@ def _writes(register: Versions) -> tuple[list[_Dated], int]:
         if ends:
             first = min(ends, key=_return)
             write = Write(writer.call, _return(first), _seen(readers))
-            dated.append(_Dated(write, first.invoked if first.completed is None else first.completed, readers))
-    return dated, unexplained
+            timed_writes.append(_Dated(write, first.invoked if first.completed is None else first.completed, readers))
+    return timed_writes, unexplained
 
 
 def _return(operation: Operation) -> int:
@@ -146,23 +144,23 @@ def _seen(readers: Sequence[Operation]) -> int:
     return max((reader.call for reader in readers), default=-1)
 
 
-def _certain_ages(dated: Sequence[_Dated]) -> Iterator[tuple[int, int, Operation]]:
+def _certain_ages(timed_writes: Sequence[_Dated]) -> Iterator[tuple[int, int, Operation]]:
     """Yield (minimum age, nanoseconds since its value was overwritten, read) for each read."""
-    by_call = sorted(dated, key=lambda each: each.write.call)
+    by_call = sorted(timed_writes, key=lambda each: each.write.call)
     calls = [each.write.call for each in by_call]
     earliest = list(accumulate(reversed(by_call), _first_ended))[::-1]
     """`earliest[i]` is the write in `by_call[i:]` that ended first."""
-    ended = sorted(dated, key=lambda each: each.write.end)
-    reads = [(read.call, each.write.end, read) for each in dated for read in each.readers]
-    ended_calls: list[int] = []
+    by_end_position = sorted(timed_writes, key=lambda each: each.write.end)
+    reads = [(read.call, each.write.end, read) for each in timed_writes for read in each.readers]
+    ended_calls: list[int] = []  # The sorted calls of the writes that ended before the current read began.
     ended_count = 0
-    for call, end, read in sorted(reads, key=lambda each: each[0]):
-        while ended_count < len(ended) and ended[ended_count].write.end < call:
-            insort(ended_calls, ended[ended_count].write.call)
+    for read_call, source_end, read in sorted(reads, key=lambda each: each[0]):
+        while ended_count < len(by_end_position) and by_end_position[ended_count].write.end < read_call:
+            insort(ended_calls, by_end_position[ended_count].write.call)
             ended_count += 1
-        count = len(ended_calls) - bisect_right(ended_calls, end)
-        overdue = read.invoked - earliest[bisect_right(calls, end)].ended_at if count else 0
-        yield count, overdue, read
+        writes_between = len(ended_calls) - bisect_right(ended_calls, source_end)
+        overdue_ns = read.invoked - earliest[bisect_right(calls, source_end)].ended_at if writes_between else 0
+        yield writes_between, overdue_ns, read
 
 
 def _first_ended(one: _Dated, two: _Dated) -> _Dated:

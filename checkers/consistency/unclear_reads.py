@@ -50,7 +50,7 @@ def decide(
     budget: Budget,
     is_implied: Callable[[], bool] = lambda: False,
 ) -> Finding:
-    """Decide whether some read map satisfies `judge`, which checks the reads whose source is known.
+    """Decide whether some read map satisfies `check`, which covers the reads whose source is known.
 
     `is_implied` returns whether a stronger guarantee holds, in which case the search is skipped.
     """
@@ -62,7 +62,8 @@ def decide(
         if is_implied():
             return certain
         with suppress(_LimitReachedError):
-            if not (finding := search.run(unclear)).lacks_premise:
+            finding = search.run(unclear)
+            if not finding.lacks_premise:
                 return finding
     return Finding(
         Validity.UNKNOWN, f"{len(unclear):,} responses cannot be matched to a single write: write each value only once"
@@ -89,7 +90,9 @@ class _Search:
     def __init__(
         self, model: Model, maps: ReadMaps, judge: Callable[[Sequence[Versions]], Finding], budget: Budget
     ) -> None:
-        self._model, self._maps, self._judge = model, maps, judge
+        self._model = model
+        self._maps = maps
+        self._judge = judge
         self._end = None if budget.seconds is None else monotonic() + budget.seconds
         self._tries = 2 + WORK // max(len(maps), 1)
 
@@ -126,16 +129,19 @@ class _Search:
         return self._with_any_source(unclear[0], chosen, self._completed) if finding.holds and unclear else finding
 
     def _with_any_source(self, read: Operation, chosen: ReadMap, check: Callable[[ReadMap], Finding]) -> Finding:
+        """Extend `chosen` with each source of the read. Return the first finding that holds, or why none does."""
         failures: list[tuple[Operation | None, Finding]] = []
         for source in self._maps.sources(read):
             finding = check({**chosen, read.index: source})
             if finding.holds:
                 return finding
             failures.append((source, finding))
-        doubts = [finding for _, finding in failures if finding.validity is Validity.UNKNOWN]
+        undecided = [finding for _, finding in failures if finding.validity is Validity.UNKNOWN]
         cases = [(source, finding.evidence) for source, finding in failures if finding.evidence]
-        if doubts or not cases:
-            return doubts[0] if doubts else failures[0][1]
+        if undecided:
+            return undecided[0]
+        if not cases:  # Each source only violates a premise.
+            return failures[0][1]
         return self._in_each_case(read, len(failures), cases[:CASES])
 
     def _in_each_case(

@@ -5,6 +5,7 @@ outside its stated error at every moment of that interval.
 """
 
 from itertools import combinations
+from typing import NamedTuple
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -32,15 +33,14 @@ class _Bounds:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check that each result (time, error) was within `error` of the true time."""
-        readings = _answered(history)
+        samples = _samples(history)
         anomalies = [
-            ValueAnomaly("off by more than its bound", clock_time, (operation,))
-            for operation, (clock_time, error, *_) in readings
-            if _beyond(operation, clock_time, error)
+            ValueAnomaly("off by more than its bound", sample.time, (sample.operation,))
+            for sample in samples
+            if _is_off(sample, sample.error)
         ]
-        return verdict(
-            self.name, anomalies, f"{len(readings)} clock readings are within their bounds{_median(readings)}"
-        )
+        summary = f"{len(samples)} clock readings are within their bounds{_median_note(samples)}"
+        return verdict(self.name, anomalies, summary)
 
 
 class _Together:
@@ -51,54 +51,62 @@ class _Together:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Check that each round's results (time, error, round) agree within their errors, and are near true time."""
-        readings = _answered(history)
+        samples = _samples(history)
         anomalies = [
-            ValueAnomaly("far from the time", clock_time, (operation,))
-            for operation, (clock_time, error, *_) in readings
-            if _beyond(operation, clock_time, error + ACCURACY)
+            ValueAnomaly("far from the time", sample.time, (sample.operation,))
+            for sample in samples
+            if _is_off(sample, sample.error + ACCURACY)
         ]
-        rounds: dict[int, list[tuple[Operation, tuple[int, ...]]]] = {}
-        for operation, reading in readings:
-            rounds.setdefault(reading[2], []).append((operation, reading))
+
+        rounds: dict[int, list[_Sample]] = {}
+        for sample in samples:
+            rounds.setdefault(sample.round, []).append(sample)
         for members in rounds.values():
             anomalies += [
-                ValueAnomaly("further apart than their bounds", one[1][0] - other[1][0], (one[0], other[0]))
+                ValueAnomaly("further apart than their bounds", one.time - other.time, (one.operation, other.operation))
                 for one, other in combinations(members, 2)
-                if _apart(one, other)
+                if _disagree(one, other)
             ]
-        return verdict(
-            self.name,
-            anomalies,
-            f"{len(readings)} clock readings in {len(rounds)} rounds are within their bounds{_median(readings)}",
-        )
+        summary = f"{len(samples)} clock readings in {len(rounds)} rounds are within their bounds"
+        return verdict(self.name, anomalies, summary + _median_note(samples))
 
 
-def _answered(history: History) -> list[tuple[Operation, tuple[int, ...]]]:
+class _Sample(NamedTuple):
+    """A `time` operation and its result. `time` and `error` are in nanoseconds."""
+
+    operation: Operation
+    time: int
+    error: int
+    round: int = 0
+
+
+def _samples(history: History) -> list[_Sample]:
     return [
-        (each, tuple(int(part) for part in each.output))  # type: ignore[arg-type]
-        for each in history.operations
-        if each.f == "time" and isinstance(each.output, tuple)
+        _Sample(operation, *(int(part) for part in operation.output[:3]))  # type: ignore[arg-type]
+        for operation in history.operations
+        if operation.f == "time" and isinstance(operation.output, tuple)
     ]
 
 
-def _beyond(operation: Operation, clock_time: int, error: int) -> bool:
-    """Return whether the reading is more than `error` outside the operation's interval."""
+def _is_off(sample: _Sample, max_error: int) -> bool:
+    """Return whether the sample is more than `max_error` outside its operation's interval."""
+    operation = sample.operation
     assert operation.completed is not None
-    return clock_time + error < operation.invoked or clock_time - error > operation.completed
+    return sample.time + max_error < operation.invoked or sample.time - max_error > operation.completed
 
 
-def _apart(one: tuple[Operation, tuple[int, ...]], other: tuple[Operation, tuple[int, ...]]) -> bool:
-    """Return whether two readings differ by more than the elapsed time, their errors and drift can explain."""
-    (a, (first, error, *_)), (b, (second, other_error, *_)) = one, other
-    assert a.completed is not None
-    assert b.completed is not None
-    least, most = a.invoked - b.completed, a.completed - b.invoked
-    slack = error + other_error + int(max(abs(least), abs(most)) * DRIFT)
-    return not least - slack <= first - second <= most + slack
+def _disagree(one: _Sample, other: _Sample) -> bool:
+    """Return whether two samples differ by more than the elapsed time, their errors and drift can explain."""
+    assert one.operation.completed is not None
+    assert other.operation.completed is not None
+    min_elapsed = one.operation.invoked - other.operation.completed
+    max_elapsed = one.operation.completed - other.operation.invoked
+    slack = one.error + other.error + int(max(abs(min_elapsed), abs(max_elapsed)) * DRIFT)
+    return not min_elapsed - slack <= one.time - other.time <= max_elapsed + slack
 
 
-def _median(readings: list[tuple[Operation, tuple[int, ...]]]) -> str:
-    errors = sorted(reading[1] for _, reading in readings)
+def _median_note(samples: list[_Sample]) -> str:
+    errors = sorted(sample.error for sample in samples)
     return f" (median bound: {errors[len(errors) // 2] / 1e6:.1f} ms)" if errors else ""
 
 

@@ -28,14 +28,14 @@ class _Converged:
         return self.operations
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        last: dict[tuple[Value, Value], Operation] = {}
+        last_reads: dict[tuple[Value, Value], Operation] = {}
         for operation in history.operations:
             if operation.f == "read" and operation.input is not None:
-                last[operation.input, operation.key] = operation
+                last_reads[operation.input, operation.key] = operation
         silent_servers = sorted(
-            {format_model_value(server) for (server, _), read in last.items() if read.outcome != "ok"}
+            {format_model_value(server) for (server, _), read in last_reads.items() if read.outcome != "ok"}
         )
-        finals = [read for read in last.values() if read.outcome == "ok"]
+        finals = [read for read in last_reads.values() if read.outcome == "ok"]
         unknown = "" if finals and not silent_servers else "the history has no final reads"
         if silent_servers:
             unknown = f"{', '.join(silent_servers)} did not respond to the final read"
@@ -45,23 +45,24 @@ class _Converged:
 
 def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     anomalies = sets.impossible(operations)
-    added = [each for each in operations if each.f == "add" and each.outcome == "ok"]
+    added = [add for add in operations if add.f == "add" and add.outcome == "ok"]
     for read in finals:
         elements = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
         anomalies += [
-            ValueAnomaly(f"missing at {format_model_value(read.input)}", each.input, (each, read))
-            for each in added
-            if each.precedes(read) and canonical(each.input) not in elements
+            ValueAnomaly(f"missing at {format_model_value(read.input)}", add.input, (add, read))
+            for add in added
+            if add.precedes(read) and canonical(add.input) not in elements
         ]
     return anomalies
 
 
 def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    last = {each.index for each in finals}
+    """Check the final reads' bounds, their exact sums, and then all reads' bounds. Stop at the first that fails."""
+    final_indexes = {read.index for read in finals}
     anomalies = [
         ValueAnomaly(f"{missed} at {format_model_value(read.input)}", read.output, (read,))
         for read, bounds in counters.bounded(operations)
-        if read.index in last and (missed := bounds.missed(read.output))
+        if read.index in final_indexes and (missed := bounds.missed(read.output))
     ]
     anomalies = anomalies or [
         ValueAnomaly(f"no sum of the additions at {format_model_value(read.input)}", read.output, (read,))
@@ -76,47 +77,51 @@ def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation])
 
 
 def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    writes = (each for each in operations if each.f == "write" and each.outcome != "fail")
-    written = {(canonical(each.key), canonical(each.input)) for each in writes}
-    anomalies = [
-        ValueAnomaly("value nobody wrote", each.output, (each,))
-        for each in operations
-        if each.f == "read"
-        and each.outcome == "ok"
-        and each.output is not None
-        and (canonical(each.key), canonical(each.output)) not in written
+    anomalies = _unwritten_values(operations) + _diverged_registers(operations, finals)
+    return anomalies or _lost_registers(operations, finals)
+
+
+def _unwritten_values(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+    writes = (write for write in operations if write.f == "write" and write.outcome != "fail")
+    written = {(canonical(write.key), canonical(write.input)) for write in writes}
+    reads = (read for read in operations if read.f == "read" and read.outcome == "ok")
+    return [
+        ValueAnomaly("value nobody wrote", read.output, (read,))
+        for read in reads
+        if read.output is not None and (canonical(read.key), canonical(read.output)) not in written
     ]
+
+
+def _diverged_registers(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    """Find keys whose final reads differ between servers."""
     by_key: dict[object, list[Operation]] = {}
     for read in finals:
         by_key.setdefault(canonical(read.key), []).append(read)
-    for each in operations:
-        if each.f in ("write", "delete") and each.outcome == "ok":
-            reads = by_key.get(canonical(each.key), [])
-            if not all(each.precedes(read) for read in reads):
-                by_key.pop(canonical(each.key))  # A write did not precede the final reads, so they may differ.
+    for operation in operations:
+        if operation.f in ("write", "delete") and operation.outcome == "ok":
+            key = canonical(operation.key)
+            if not all(operation.precedes(read) for read in by_key.get(key, [])):
+                del by_key[key]  # A write did not precede the final reads, so they may differ.
+
+    anomalies = []
     for reads in by_key.values():
         first = reads[0]
-        other = next((each for each in reads if canonical(each.output) != canonical(first.output)), None)
+        other = next((read for read in reads if canonical(read.output) != canonical(first.output)), None)
         if other is not None:
-            anomalies.append(
-                ValueAnomaly(
-                    f"{format_model_value(first.input)} and {format_model_value(other.input)} differ",
-                    first.key,
-                    (first, other),
-                )
-            )
-    return anomalies or _lost_registers(operations, finals)
+            name = f"{format_model_value(first.input)} and {format_model_value(other.input)} differ"
+            anomalies.append(ValueAnomaly(name, first.key, (first, other)))
+    return anomalies
 
 
 def _lost_registers(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find empty final reads after an acknowledged write. Any delete may win a conflict, so its key is skipped."""
     clearable = set()
     first_writes: dict[object, Operation] = {}
-    for each in operations:
-        if each.f == "delete" or (each.f == "write" and each.input is None):
-            clearable.add(canonical(each.key))
-        elif each.f == "write" and each.outcome == "ok":
-            first_writes.setdefault(canonical(each.key), each)
+    for operation in operations:
+        if operation.f == "delete" or (operation.f == "write" and operation.input is None):
+            clearable.add(canonical(operation.key))
+        elif operation.f == "write" and operation.outcome == "ok":
+            first_writes.setdefault(canonical(operation.key), operation)
 
     anomalies = []
     for read in finals:

@@ -63,7 +63,9 @@ class Bounds(Struct, frozen=True):
         """Describe how the value misses the range, or return "" if it is inside."""
         if isinstance(value, int) and self.lower <= value <= self.upper:
             return ""
-        where = ("below" if value < self.lower else "above") if isinstance(value, int) else "outside of"
+        where = "outside of"
+        if isinstance(value, int):
+            where = "below" if value < self.lower else "above"
         return f"{where} the range {self.lower} to {self.upper}"
 
 
@@ -81,23 +83,20 @@ def bounded(operations: Sequence[Operation], *, lagging: bool = False) -> list[t
 
     With `lagging`, a server need not have received any update yet.
     """
-    changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail"]
-    acknowledged = [each for each in changes if each.outcome == "ok" and not lagging]
-    ups, downs = (
-        _Sums((each.call, max(0, _amount(each))) for each in changes),
-        _Sums((each.call, min(0, _amount(each))) for each in changes),
-    )
-    sure_ups, sure_downs = (
-        _Sums((each.return_, max(0, _amount(each))) for each in acknowledged),
-        _Sums((each.return_, min(0, _amount(each))) for each in acknowledged),
-    )
-    results, returning_sums = [], {"read", *_answering_sums(changes)}
+    updates = [update for update in operations if update.f in CHANGES and update.outcome != "fail"]
+    acknowledged = [] if lagging else [update for update in updates if update.outcome == "ok"]
+    possible_increase = _Sums((update.call, max(0, _amount(update))) for update in updates)
+    possible_decrease = _Sums((update.call, min(0, _amount(update))) for update in updates)
+    certain_increase = _Sums((update.return_, max(0, _amount(update))) for update in acknowledged)
+    certain_decrease = _Sums((update.return_, min(0, _amount(update))) for update in acknowledged)
+    updates_with_sums = _answering_sums(updates)
+
+    results = []
     for read in operations:
-        if read.f in returning_sums and read.outcome == "ok" and read.return_ is not None:
-            if read.f != "read" and read.output is None:
-                continue
-            lower = sure_ups.before(read.call) + downs.before(read.return_)
-            upper = ups.before(read.return_) + sure_downs.before(read.call)
+        returns_sum = read.f == "read" or (read.f in updates_with_sums and read.output is not None)
+        if returns_sum and read.outcome == "ok" and read.return_ is not None:
+            lower = certain_increase.before(read.call) + possible_decrease.before(read.return_)
+            upper = possible_increase.before(read.return_) + certain_decrease.before(read.call)
             results.append((read, Bounds(lower, upper)))
     return results
 
@@ -106,22 +105,27 @@ def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
     """Return whether the read equals the sum of all certain updates and some subset of the uncertain ones."""
     changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail" and not read.precedes(each)]
     uncertain = [_amount(each) for each in changes if not each.precedes(read)]
-    least = sum(_amount(each) for each in changes if each.precedes(read)) + sum(min(0, each) for each in uncertain)
+    certain_sum = sum(_amount(change) for change in changes if change.precedes(read))
+    min_sum = certain_sum + sum(min(0, amount) for amount in uncertain)
     if not isinstance(read.output, int) or sum(map(abs, uncertain)) > WIDEST:
         return True
-    sums = 1  # bit n is set if least + n is possible
+    sums = 1  # Bit n is set if min_sum + n is possible.
     for amount in uncertain:
         sums |= sums << abs(amount)
-    return read.output >= least and bool(sums >> (read.output - least) & 1)
+    return read.output >= min_sum and bool(sums >> (read.output - min_sum) & 1)
 
 
 def _answering_sums(changes: Sequence[Operation]) -> set[str]:
     """Return the names of the updates if they return sums. A constant result or an echoed input is not a sum."""
-    with_output = [each for each in changes if each.outcome == "ok" and each.output is not None]
-    outputs = {each.output for each in with_output}
-    if len(outputs) < 2 or int not in map(type, outputs) or all(each.output == each.input for each in with_output):
+    with_output = [update for update in changes if update.outcome == "ok" and update.output is not None]
+    outputs = {update.output for update in with_output}
+    if (
+        len(outputs) < 2
+        or int not in map(type, outputs)
+        or all(update.output == update.input for update in with_output)
+    ):
         return set()
-    return {each.f for each in with_output}
+    return {update.f for update in with_output}
 
 
 def _amount(operation: Operation) -> int:

@@ -48,7 +48,8 @@ class _Lock:
         anomalies: list[ValueAnomaly] = []
         for key, operations in by_key.items():
             anomalies += unfenced(key, operations)
-            anomalies += [] if self.leases else held_by_two(key, operations)
+            if not self.leases:
+                anomalies += held_by_two(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
@@ -67,15 +68,15 @@ def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomal
     ]
     holds.sort(key=lambda hold: hold[0])
     anomalies = []
-    longest: dict[int, tuple[float, Operation]] = {}
+    open_holds: dict[int, tuple[float, Operation]] = {}  # For each process, (end, acquire) of the hold that ends last.
     for begin, end, operation in holds:
-        for process, (until, other) in list(longest.items()):
+        for process, (until, other) in list(open_holds.items()):
             if until <= begin:
-                del longest[process]
+                del open_holds[process]
             elif process != operation.process and begin < end:
                 anomalies.append(ValueAnomaly("held by two", key, (other, operation)))
-        if operation.process not in longest or end > longest[operation.process][0]:
-            longest[operation.process] = end, operation
+        if operation.process not in open_holds or end > open_holds[operation.process][0]:
+            open_holds[operation.process] = end, operation
     return anomalies
 
 
@@ -110,22 +111,22 @@ def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and token(each) is not None]
     by_return = sorted(granted, key=lambda each: each.return_ or 0)
     anomalies: list[ValueAnomaly] = []
-    greatest: Operation | None = None
+    greatest_acquire: Operation | None = None
     returned_count = 0
     for operation in sorted(granted, key=lambda each: each.call):
         while returned_count < len(by_return) and by_return[returned_count].precedes(operation):
-            if greatest is None or _order(by_return[returned_count]) > _order(greatest):
-                greatest = by_return[returned_count]
+            if greatest_acquire is None or _order(by_return[returned_count]) > _order(greatest_acquire):
+                greatest_acquire = by_return[returned_count]
             returned_count += 1
-        if greatest is not None and _order(operation) <= _order(greatest):
-            anomalies.append(ValueAnomaly("token not greater than before", key, (greatest, operation)))
-    seen: dict[int, Operation] = {}
+        if greatest_acquire is not None and _order(operation) <= _order(greatest_acquire):
+            anomalies.append(ValueAnomaly("token not greater than before", key, (greatest_acquire, operation)))
+    acquire_by_token: dict[int, Operation] = {}
     reported = {each.operations[1].index for each in anomalies}
     for operation in by_return:
         fence = _order(operation)
-        if fence in seen and operation.index not in reported:
-            anomalies.append(ValueAnomaly("token given out twice", key, (seen[fence], operation)))
-        seen.setdefault(fence, operation)
+        if fence in acquire_by_token and operation.index not in reported:
+            anomalies.append(ValueAnomaly("token given out twice", key, (acquire_by_token[fence], operation)))
+        acquire_by_token.setdefault(fence, operation)
     return anomalies
 
 

@@ -54,6 +54,7 @@ class _TotalQueue:
         return verdict(self.name, anomalies, summary, unknown=unknown, details=dict(counts))
 
     def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
+        """Return the anomalies of one queue, and add its statistics to `counts`."""
         enqueued: dict[object, list[Operation]] = {}
         for operation in operations:
             if operation.f == "enqueue":
@@ -62,14 +63,14 @@ class _TotalQueue:
         dequeue_counts = Counter(element for element, _, _ in taken)
         anomalies: list[ValueAnomaly] = []
         for element, value, operation in taken:
-            enqueues = [each for each in enqueued.get(element, ()) if not operation.precedes(each)]
+            enqueues = [enqueue for enqueue in enqueued.get(element, ()) if not operation.precedes(enqueue)]
             if not enqueues:
                 anomalies.append(ValueAnomaly("never enqueued", value, (operation,)))
-            elif all(each.outcome == "fail" for each in enqueues):
+            elif all(enqueue.outcome == "fail" for enqueue in enqueues):
                 anomalies.append(ValueAnomaly("refused, yet dequeued", value, (enqueues[0], operation)))
         for element, enqueues in enqueued.items():
-            possible = sum(each.outcome != "fail" for each in enqueues)
-            acknowledged = sum(each.outcome == "ok" for each in enqueues)
+            possible = sum(enqueue.outcome != "fail" for enqueue in enqueues)
+            acknowledged = sum(enqueue.outcome == "ok" for enqueue in enqueues)
             counts["acknowledged"] += acknowledged
             counts["dequeued"] += min(dequeue_counts[element], acknowledged)
             counts["recovered"] += max(0, min(dequeue_counts[element], possible) - acknowledged)
@@ -91,11 +92,10 @@ def lost(
     """
     if not drained(operations):
         return []
-    missing = [
-        operation
-        for element, enqueues in enqueued.items()
-        for operation in [each for each in enqueues if each.outcome == "ok"][out[element] :]
-    ]
+    missing: list[Operation] = []
+    for element, enqueues in enqueued.items():
+        acknowledged = [enqueue for enqueue in enqueues if enqueue.outcome == "ok"]
+        missing += acknowledged[out[element] :]
     indeterminate = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
     if any(each.f == "drain" for each in indeterminate) or len(missing) <= len(indeterminate):
         return []

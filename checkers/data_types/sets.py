@@ -39,8 +39,8 @@ class Element:
 
     Attributes:
         state: "stable", "lost", "never read" or "unknown" (never known).
-        shown_by: For a lost element, the operation that made it known and the last read that missed it.
-        stale: For a stable element, the reads that missed it although it was known.
+        counterexample: For a lost element, the operation that made it known and the last read that missed it.
+        stale_reads: For a stable element, the reads that missed it although it was known.
         latency: The time from becoming known to the last stale read, in nanoseconds.
         recovered: Whether it was read although the outcome of its add is unknown.
     """
@@ -147,25 +147,26 @@ def _followed(
     reads: Sequence[Operation],
     contents: Sequence[set[object]],
 ) -> Element:
+    """Classify one element. `present` are the reads that contain it, and `contents[i]` is the result of `reads[i]`."""
     value = added[0].input
     acknowledged = [each for each in added if each.outcome == "ok"]
     witnesses = [each for each in (*acknowledged, *present) if each.return_ is not None]
     if not witnesses:
         return Element(value, "unknown")
-    known = min(witnesses, key=lambda each: each.return_ or 0)
+    first_witness = min(witnesses, key=lambda each: each.return_ or 0)
     recovered = not acknowledged and any(each.outcome == "info" for each in added)
-    later = [index for index, read in enumerate(reads) if known.precedes(read)]
+    later = [index for index, read in enumerate(reads) if first_witness.precedes(read)]
     absent = [reads[index] for index in later if element not in contents[index]]
     if not later:
         return Element(value, "never read" if not present else "stable", recovered=recovered)
     if not absent:
         return Element(value, "stable", recovered=recovered)
-    last = absent[-1]
+    last_miss = absent[-1]
     # The element is not lost if a read that contains it may have followed the last read that missed it.
-    if any(last.precedes(read) or read.return_ is None or read.return_ > last.call for read in present):
-        latency = (last.completed or last.invoked) - (known.completed or known.invoked)
+    if any(last_miss.precedes(read) or read.return_ is None or read.return_ > last_miss.call for read in present):
+        latency = (last_miss.completed or last_miss.invoked) - (first_witness.completed or first_witness.invoked)
         return Element(value, "stable", stale=tuple(absent), latency=max(0, latency), recovered=recovered)
-    return Element(value, "lost", shown_by=(known, last), recovered=recovered)
+    return Element(value, "lost", shown_by=(first_witness, last_miss), recovered=recovered)
 
 
 def _reads(operations: Sequence[Operation]) -> list[Operation]:

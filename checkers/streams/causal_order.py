@@ -25,7 +25,8 @@ class _CausalOrder:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        anomalies, count = [], 0
+        anomalies = []
+        count = 0
         for operations in history.by_key().values():
             before = causes(operations)
             reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
@@ -44,15 +45,15 @@ def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Ope
     known: dict[Hashable, dict[Hashable, Operation]] = {}
     before: dict[Hashable, dict[Hashable, Operation]] = {}
     for operation in sorted(operations, key=lambda each: each.invoked):
-        mine = known.setdefault(operation.process, {})
+        known_to_process = known.setdefault(operation.process, {})
         if operation.f == "add":
             value = canonical(operation.input)
-            before[value] = {} if value in before else dict(mine)
+            before[value] = {} if value in before else dict(known_to_process)
             if operation.outcome == "ok":
-                mine.setdefault(value, operation)
+                known_to_process.setdefault(value, operation)
         elif operation.f == "read" and operation.input is None and isinstance(operation.output, tuple):
             for value in operation.output:
-                mine.setdefault(canonical(value), operation)
+                known_to_process.setdefault(canonical(value), operation)
     return before
 
 

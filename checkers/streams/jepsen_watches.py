@@ -31,34 +31,47 @@ def client(operation: Operation) -> str:
 
 def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """Return the anomalies, the number of delivered changes, and the reason if the check is inconclusive."""
-    possible = [each for each in operations if each.f == "write" and each.outcome != "fail"]
-    writes = {each.input: each for each in possible}
+    possible = [write for write in operations if write.f == "write" and write.outcome != "fail"]
+    writes = {write.input: write for write in possible}
     if len(writes) < len(possible):
         return [], 0, "a value was written twice, so changes cannot be told apart: write unique values"
+
     logs: dict[int, Log] = {}
     anomalies = []
-    for each in operations:
-        if "nonmonotonic-watch" in (each.error or ""):
-            anomalies.append(
-                ValueAnomaly("repeated or reordered change", f"{client(each)} received an old revision", (each,))
-            )
-        if each.f in ("watch", "final-watch") and each.outcome == "ok":
-            values = _logged(each.output)
+    for operation in operations:
+        if "nonmonotonic-watch" in (operation.error or ""):
+            sentence = f"{client(operation)} received an old revision"
+            anomalies.append(ValueAnomaly("repeated or reordered change", sentence, (operation,)))
+        if operation.f in ("watch", "final-watch") and operation.outcome == "ok":
+            values = _logged(operation.output)
             if values is None:
-                return [], 0, f"operation {each.index} ({each.f}) did not return a map with a list under `log`"
-            logs.setdefault(each.process, []).extend((value, each) for value in values)
-    acknowledged = sorted((each for each in possible if each.outcome == "ok"), key=lambda each: each.return_ or 0)
-    anomalies += [finding for log in logs.values() for finding in _against_writes(log, writes, acknowledged)]
-    longest = max(logs.values(), key=len, default=[])
-    anomalies = anomalies or [finding for log in logs.values() for finding in _against_log(log, longest)]
-    finals = [each for each in operations if each.f == "final-watch"]
-    behind = [
-        client(final)
-        for final in finals
-        if {each.input for each in acknowledged if each.precedes(final)} - dict(logs.get(final.process, ())).keys()
-    ]
-    unknown = f"{behind[0]} had not received the last writes when its final watch ended" if behind else ""
-    return anomalies, sum(map(len, logs.values())), unknown
+                return (
+                    [],
+                    0,
+                    f"operation {operation.index} ({operation.f}) did not return a map with a list under `log`",
+                )
+            logs.setdefault(operation.process, []).extend((value, operation) for value in values)
+
+    acknowledged = sorted((write for write in possible if write.outcome == "ok"), key=lambda write: write.return_ or 0)
+    for log in logs.values():
+        anomalies += _against_writes(log, writes, acknowledged)
+    if not anomalies:
+        longest = max(logs.values(), key=len, default=[])
+        anomalies = [anomaly for log in logs.values() for anomaly in _against_log(log, longest)]
+
+    final_watches = [operation for operation in operations if operation.f == "final-watch"]
+    return anomalies, sum(map(len, logs.values())), _inconclusive_reason(final_watches, logs, acknowledged)
+
+
+def _inconclusive_reason(
+    final_watches: Sequence[Operation], logs: Mapping[int, Log], acknowledged: Sequence[Operation]
+) -> str:
+    for watch in final_watches:
+        expected = {write.input for write in acknowledged if write.precedes(watch)}
+        received = {value for value, _ in logs.get(watch.process, ())}
+        if expected - received:
+            return f"{client(watch)} had not received the last writes when its final watch ended"
+    return ""
 
 
 def _logged(output: Value) -> tuple[Value, ...] | None:
@@ -75,9 +88,11 @@ def _against_writes(
 ) -> Iterator[ValueAnomaly]:
     """Check that each value was written, arrives once, and follows all writes acknowledged before its write began."""
     seen: set[Value] = set()
-    received, due = dict(log), 0
+    received = dict(log)
+    due = 0  # The number of acknowledged writes that must have arrived by now.
     for value, watch in log:
-        write, who = writes.get(value), client(watch)
+        write = writes.get(value)
+        who = client(watch)
         if write is None or watch.precedes(write):
             yield ValueAnomaly(
                 "invented change", f"{who} received {format_model_value(value)}, which no client had written", (watch,)
@@ -88,7 +103,8 @@ def _against_writes(
                 "repeated or reordered change", f"{who} received {format_model_value(value)} twice", (write, watch)
             )
         seen.add(value)
-        while due < len(acknowledged) and (earlier := acknowledged[due]).precedes(write):
+        while due < len(acknowledged) and acknowledged[due].precedes(write):
+            earlier = acknowledged[due]
             due += 1
             if earlier.input not in received:
                 sentence = f"{who} never received the write of {format_model_value(earlier.input)}"

@@ -59,32 +59,43 @@ class _Kafka:
         return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        anomalies = [ValueAnomaly("malformed answer", each.output, (each,)) for each in history if _is_misfit(each)]
+        malformed = filter(_is_misfit, history)
+        anomalies = [ValueAnomaly("malformed answer", operation.output, (operation,)) for operation in malformed]
         if anomalies:
             return verdict(self.name, anomalies, "")
+
         logs = _by_log(history)
-        anomalies = [each for rule in _RULES for each in _in_each_log(rule, logs)]
-        unshown = _in_each_log(never_shown, logs)
-        polls = [each for each in history if any(step[0] == "poll" for step in _steps(each))]
-        poll_count = sum(each.outcome == "ok" and not _is_unrecorded(each) for each in polls)
-        messages = sum(len(entries(each)) for operations in logs.values() for each in filter(polled, operations))
+        anomalies = [anomaly for rule in _RULES for anomaly in _in_each_log(rule, logs)]
+        polls = [operation for operation in history if any(step[0] == "poll" for step in _steps(operation))]
+
+        # A message that no poll returned is lost, possibly lost, or was sent too late to be polled.
         unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
+        undelivered = _in_each_log(never_shown, logs)
         if polls and _is_unrecorded(polls[-1]):  # The unrecorded polls may have returned the missing messages.
-            doubtful, why = [each.operations[0] for each in unshown], "the responses to the last polls are not recorded"
+            possibly_lost = [anomaly.operations[0] for anomaly in undelivered]
+            why = "the responses to the last polls are not recorded"
         else:
-            anomalies += unshown
-            doubtful = [send for send in unpolled if polls and send.precedes(polls[-1])]
-            why = "too few polls of their logs followed to prove them lost" if doubtful else "no poll followed them"
-        rest = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
-        summary = f"{poll_count:,} polls with {messages:,} messages agree with the messages that were sent"
-        unknown = "" if messages else "no poll returned a message, so the logs were not checked"
-        if messages and doubtful:
-            first = doubtful[0]
-            unknown = (
-                f"{rest}; one is {format_model_value(first.input)} in log {format_model_value(first.key)} "
-                f"(operation {first.index})"
+            anomalies += undelivered
+            possibly_lost = [send for send in unpolled if polls and send.precedes(polls[-1])]
+            why = (
+                "too few polls of their logs followed to prove them lost" if possibly_lost else "no poll followed them"
             )
-        return verdict(self.name, anomalies, f"{summary}; {rest}" if unpolled else summary, unknown=unknown)
+        unpolled_note = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
+
+        poll_count = sum(poll.outcome == "ok" and not _is_unrecorded(poll) for poll in polls)
+        message_count = sum(len(entries(poll)) for operations in logs.values() for poll in filter(polled, operations))
+        summary = f"{poll_count:,} polls with {message_count:,} messages agree with the messages that were sent"
+        if unpolled:
+            summary += f"; {unpolled_note}"
+
+        unknown = ""
+        if not message_count:
+            unknown = "no poll returned a message, so the logs were not checked"
+        elif possibly_lost:
+            send = possibly_lost[0]
+            example = f"{format_model_value(send.input)} in log {format_model_value(send.key)}"
+            unknown = f"{unpolled_note}; one is {example} (operation {send.index})"
+        return verdict(self.name, anomalies, summary, unknown=unknown)
 
 
 kafka: Checker = _Kafka()
@@ -121,7 +132,8 @@ class _Consumer:
         if operation.f in ("assign", "subscribe") and operation.outcome != "fail":
             self.logs = operation.input if isinstance(operation.input, tuple) else ()
             self.positions = {log: self.positions[log] for log in self.logs if log in self.positions}
-            self.may_rewind, self.is_subscribed = {*self.positions}, operation.f == "subscribe"
+            self.may_rewind = {*self.positions}
+            self.is_subscribed = operation.f == "subscribe"
         if self.is_subscribed:
             self.positions = {}
         is_ok = operation.outcome == "ok"
@@ -135,14 +147,18 @@ class _Consumer:
                 self.positions = {}  # it may have received messages
 
     def _poll(self, operation: Operation, messages: dict[Value, Entries]) -> Iterator[Operation]:
+        """Yield one poll per log, with the offset at which it had to start as its input."""
         for log in dict.fromkeys((*messages, *self.logs)):
             pairs = messages.get(log) or ()
-            start = self.positions.get(log, pairs[0][0] if pairs else self.first.get(log, 0))
             if pairs:
-                if log in self.may_rewind and pairs[0][0] == self.first[log]:
-                    start = self.first[log]
-                self.positions[log] = pairs[-1][0] + 1
+                first_offset, _ = pairs[0]
+                last_offset, _ = pairs[-1]
+                has_rewound = log in self.may_rewind and first_offset == self.first[log]
+                start = first_offset if has_rewound else self.positions.get(log, first_offset)
+                self.positions[log] = last_offset + 1
                 self.may_rewind.discard(log)
+            else:
+                start = self.positions.get(log, self.first.get(log, 0))
             yield replace(operation, f="poll", key=log, input=start, output=pairs)
 
 
@@ -152,8 +168,10 @@ def _first_offsets(history: History) -> dict[Value, int]:
         if operation.outcome != "ok":
             continue
         for name, *rest in _steps(operation):
-            logs = [(rest[0], [rest[1]])] if name == "send" else (rest and rest[0]) or ()
-            for log, pairs in logs:
+            if not rest:
+                continue
+            pairs_by_log = [(rest[0], [rest[1]])] if name == "send" else rest[0]
+            for log, pairs in pairs_by_log or ():
                 offsets.setdefault(log, []).extend(offset for offset, _ in pairs or () if offset is not None)
     return {log: min(each) for log, each in offsets.items() if each}
 
@@ -178,17 +196,19 @@ def _is_misfit(operation: Operation) -> bool:
     if not _ANSWERED.fits(steps):
         return True
     requested: Any = operation.input
-    returned = [(*step[:2], step[2][1]) if step[0] == "send" else step[:1] for step in steps]
-    return canonical(tuple(returned)) != canonical(tuple(step if step[0] == "send" else step[:1] for step in requested))
+    # Reduce both sides to ("send", log, message) and ("poll",).
+    returned = tuple((*step[:2], step[2][1]) if step[0] == "send" else ("poll",) for step in steps)
+    expected = tuple(step if step[0] == "send" else step[:1] for step in requested)
+    return canonical(returned) != canonical(expected)
 
 
 def _in_each_log(
     rule: Callable[[Sequence[Operation]], list[ValueAnomaly]], logs: dict[Value, list[Operation]]
 ) -> list[ValueAnomaly]:
     return [
-        ValueAnomaly(f"{each.anomaly} in log {format_model_value(log)}", each.value, each.operations)
+        ValueAnomaly(f"{found.anomaly} in log {format_model_value(log)}", found.value, found.operations)
         for log, operations in logs.items()
-        for each in rule(operations)
+        for found in rule(operations)
     ]
 
 

@@ -84,26 +84,27 @@ def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:
             continue
         if send.outcome == "fail":
             anomalies.append(ValueAnomaly("refused, yet visible", value, (send, operation)))
-        other = by_offset.setdefault(offset, (message, operation))
-        if other[0] != message:
-            anomalies.append(ValueAnomaly(f"another message at offset {offset}", value, (other[1], operation)))
-        before = offset_of.setdefault(message, (offset, operation))
-        if before[0] != offset:
-            anomalies.append(ValueAnomaly("at two offsets", value, (before[1], operation)))
+        first_message, witness = by_offset.setdefault(offset, (message, operation))
+        if first_message != message:
+            anomalies.append(ValueAnomaly(f"another message at offset {offset}", value, (witness, operation)))
+        first_offset, witness = offset_of.setdefault(message, (offset, operation))
+        if first_offset != offset:
+            anomalies.append(ValueAnomaly("at two offsets", value, (witness, operation)))
     return anomalies
 
 
 def lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find messages that a poll omits, although their offset is in its range and was known before its call."""
-    known_from = sorted(placed(operations), key=lambda sighting: sighting[0].return_ or 0)
+    sightings = sorted(placed(operations), key=lambda sighting: sighting[0].return_ or 0)
     known: dict[int, tuple[Operation, Value]] = {}
     anomalies: dict[int, ValueAnomaly] = {}
-    done = 0
-    for poll in sorted((each for each in operations if polled(each)), key=lambda each: each.call):
-        while done < len(known_from) and known_from[done][0].precedes(poll):
-            operation, offset, value = known_from[done]
+    sighting_count = 0
+    polls = sorted(filter(polled, operations), key=lambda poll: poll.call)
+    for poll in polls:
+        while sighting_count < len(sightings) and sightings[sighting_count][0].precedes(poll):
+            operation, offset, value = sightings[sighting_count]
             known.setdefault(offset, (operation, value))
-            done += 1
+            sighting_count += 1
         returned = {offset for offset, _ in entries(poll)}
         start = poll.input if isinstance(poll.input, int) else 0
         for offset, (operation, value) in known.items():
@@ -117,13 +118,13 @@ def out_of_order(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     sends = [each for each in operations if each.f == "send" and each.outcome == "ok" and isinstance(each.output, int)]
     by_return = sorted(sends, key=lambda each: each.return_ or 0)
     greatest: Operation | None = None
-    done = 0
+    returned_count = 0
     anomalies = []
     for send in sorted(sends, key=lambda each: each.call):
-        while done < len(by_return) and by_return[done].precedes(send):
-            if greatest is None or _offset(by_return[done]) > _offset(greatest):
-                greatest = by_return[done]
-            done += 1
+        while returned_count < len(by_return) and by_return[returned_count].precedes(send):
+            if greatest is None or _offset(by_return[returned_count]) > _offset(greatest):
+                greatest = by_return[returned_count]
+            returned_count += 1
         if greatest is not None and _offset(send) <= _offset(greatest):
             anomalies.append(ValueAnomaly("offset not greater than before", send.input, (greatest, send)))
     return anomalies
@@ -141,28 +142,26 @@ def commits_that_go_back(operations: Sequence[Operation]) -> list[ValueAnomaly]:
         possible = [each.input for each in commits if not query.precedes(each) and isinstance(each.input, int)]
         if result > max(possible, default=0):
             anomalies.append(ValueAnomaly("never committed", result, (query,)))
-        certain = [
-            (each, offset)
-            for each in (*commits, *queries)
-            if each.outcome == "ok"
-            and each.precedes(query)
-            and isinstance(offset := each.input if each.f == "commit" else each.output, int)
-            and offset > result
-        ]
-        if certain:
-            first, _ = max(certain, key=lambda pair: pair[1])
-            anomalies.append(ValueAnomaly("committed offset went back", result, (first, query)))
+        greatest_offset = result
+        witness: Operation | None = None
+        for earlier in (*commits, *queries):
+            if earlier.outcome == "ok" and earlier.precedes(query):
+                offset = earlier.input if earlier.f == "commit" else earlier.output
+                if isinstance(offset, int) and offset > greatest_offset:
+                    greatest_offset, witness = offset, earlier
+        if witness is not None:
+            anomalies.append(ValueAnomaly("committed offset went back", result, (witness, query)))
     return anomalies
 
 
 def placed(operations: Sequence[Operation]) -> list[tuple[Operation, int, Value]]:
     """Return (operation, offset, message) for each message whose offset a send or poll returned."""
     sightings = []
-    for each in operations:
-        if each.f == "send" and each.outcome == "ok" and isinstance(each.output, int):
-            sightings.append((each, each.output, each.input))
-        elif polled(each):
-            sightings += [(each, offset, value) for offset, value in entries(each)]
+    for operation in operations:
+        if operation.f == "send" and operation.outcome == "ok" and isinstance(operation.output, int):
+            sightings.append((operation, operation.output, operation.input))
+        elif polled(operation):
+            sightings += [(operation, offset, value) for offset, value in entries(operation)]
     return sightings
 
 

@@ -34,13 +34,13 @@ class _LogInParts:
     name: str = "log"
 
     def signatures(self, history: History) -> Signatures:
-        several = {each.f for each in history if each.key is None and isinstance(each.input, tuple)}
-        on_several = {
+        multi_log_functions = {each.f for each in history if each.key is None and isinstance(each.input, tuple)}
+        multi_log_signatures = {
             "poll": Signature(OFFSETS, MESSAGES, mismatch=_other_log),
             "commit": Signature(OFFSETS),
             "committed": Signature(Shape("a list of logs", tuple), OFFSETS, mismatch=_other_log),
         }
-        return SIGNATURES | {f: on_several[f] for f in several & on_several.keys()}
+        return SIGNATURES | {f: multi_log_signatures[f] for f in multi_log_functions & multi_log_signatures.keys()}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -78,16 +78,16 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
     """Yield (log, value) for each entry. An entry that is only a log name has the value None."""
     if not isinstance(logs, tuple):
         return
-    for each in logs:
-        yield (each[0], each[1]) if isinstance(each, tuple) and len(each) == 2 else (each, None)
+    for entry in logs:
+        yield (entry[0], entry[1]) if isinstance(entry, tuple) and len(entry) == 2 else (entry, None)
 
 
 def _other_log(request: Value, response: Value) -> str:
     requested = dict(_pairs(request))
-    others = (key for key, _ in _pairs(response) if key not in requested)
-    return next(
-        (f"the response names the log {format_model_value(key)}, which was not requested" for key in others), ""
-    )
+    for key, _ in _pairs(response):
+        if key not in requested:
+            return f"the response names the log {format_model_value(key)}, which was not requested"
+    return ""
 
 
 def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
@@ -109,7 +109,7 @@ def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 
 
 def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
-    """Find acknowledged messages that no poll returned, although `IN_VAIN` later polls that cover them were empty."""
+    """Find acknowledged messages that no poll returned, although enough later polls that cover them were empty."""
     polls = [each for each in operations if polled(each)]
     returned = {offset for poll in polls for offset, _ in entries(poll)}
     empty = [(poll.input if isinstance(poll.input, int) else 0, poll) for poll in polls if not entries(poll)]
@@ -126,19 +126,19 @@ def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 def backwards(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Find offsets that are out of order within a poll, below its start, or decreasing across a process's sends."""
     anomalies = []
-    last: dict[Value, Operation] = {}
+    last_send: dict[Value, Operation] = {}
     for operation in operations:
         if polled(operation):
-            before = (operation.input if isinstance(operation.input, int) else 0) - 1
+            previous_offset = (operation.input if isinstance(operation.input, int) else 0) - 1
             for offset, value in entries(operation):
-                if offset <= before:
+                if offset <= previous_offset:
                     anomalies.append(ValueAnomaly("out of order", value, (operation,)))
-                before = offset
+                previous_offset = offset
         elif operation.f == "send" and operation.outcome == "ok" and isinstance(operation.output, int):
-            send = last.get(operation.process)
+            send = last_send.get(operation.process)
             if send is not None and isinstance(send.output, int) and operation.output < send.output:
                 anomalies.append(ValueAnomaly("offset smaller than before", operation.input, (send, operation)))
-            last[operation.process] = operation
+            last_send[operation.process] = operation
     return anomalies
 
 

@@ -60,22 +60,20 @@ class _Watches:
         return jepsen_watches.SIGNATURES if jepsen_watches.fits(history.operations) else SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        operations = history.operations
-        anomalies, received, unknown = (jepsen_watches.judge if jepsen_watches.fits(operations) else _judge)(operations)
+        check_streams = jepsen_watches.judge if jepsen_watches.fits(history.operations) else _judge
+        anomalies, received, unknown = check_streams(history.operations)
+        if not unknown and not received:
+            unknown = "no change was delivered"
         changes = "1 change was" if received == 1 else f"{received:,} changes were"
-        summary = f"{changes} delivered once, in order and without a gap"
-        result = verdict(
-            self.name, anomalies, summary, unknown=unknown or ("" if received else "no change was delivered")
-        )
+        result = verdict(self.name, anomalies, f"{changes} delivered once, in order and without a gap", unknown=unknown)
         if not anomalies:
             return result
-        indexes = ", ".join(str(each.index) for each in anomalies[0].operations)
-        several = "s" * (len(anomalies[0].operations) > 1)
-        more = f", and {len(anomalies) - 1:,} more" if len(anomalies) > 1 else ""
-        return replace(
-            result,
-            reason=f"{anomaly_name(anomalies[0].anomaly)}: {anomalies[0].value} (operation{several} {indexes}){more}",
-        )
+
+        first, *others = anomalies
+        indexes = ", ".join(str(operation.index) for operation in first.operations)
+        noun = "operations" if len(first.operations) > 1 else "operation"
+        more = f", and {len(others):,} more" if others else ""
+        return replace(result, reason=f"{anomaly_name(first.anomaly)}: {first.value} ({noun} {indexes}){more}")
 
 
 def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
@@ -122,20 +120,27 @@ class _Log:
 
     def judge(self, read: Operation) -> Iterator[ValueAnomaly]:
         """Yield the anomalies in one read's response."""
-        start, changes, who = read.input, _changes(read), jepsen_watches.client(read)
+        start = read.input
         assert isinstance(start, int)
         if isinstance(read.output, int):
-            allowed = (each.input for each in self._compactions if not read.precedes(each))
-            first_retained = max((revision for revision in allowed if isinstance(revision, int)), default=start)
-            later = self._revisions[
-                bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, read.output)
-            ]
-            falsely_compacted = [start] if first_retained <= start else later[:1]
-            for revision in falsely_compacted:
-                yield ValueAnomaly(
-                    "false compaction", f"{who} was told that revision {revision} was compacted", (read,)
-                )
-            return
+            yield from self._false_compactions(read, start, read.output)
+        else:
+            changes = _changes(read)
+            yield from self._unexpected_changes(read, start, changes)
+            yield from self._missed_changes(read, start, changes)
+
+    def _false_compactions(self, read: Operation, start: int, reported: int) -> Iterator[ValueAnomaly]:
+        """Check a response that says that all revisions before `reported` were compacted."""
+        allowed = (compaction.input for compaction in self._compactions if not read.precedes(compaction))
+        first_retained = max((revision for revision in allowed if isinstance(revision, int)), default=start)
+        later = self._revisions[bisect_right(self._revisions, first_retained) : bisect_left(self._revisions, reported)]
+        falsely_compacted = [start] if first_retained <= start else later[:1]
+        for revision in falsely_compacted:
+            sentence = f"{jepsen_watches.client(read)} was told that revision {revision} was compacted"
+            yield ValueAnomaly("false compaction", sentence, (read,))
+
+    def _unexpected_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
+        who = jepsen_watches.client(read)
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
@@ -143,18 +148,22 @@ class _Log:
             elif change.revision <= before.revision:
                 sentence = f"{who} was told that {change} while expecting revision {before.revision + 1} or later"
                 yield ValueAnomaly("repeated or reordered change", sentence, (writer, read))
+
+    def _missed_changes(self, read: Operation, start: int, changes: Sequence[Change]) -> Iterator[ValueAnomaly]:
+        """Find gaps before the last delivered change or, at the end of a stream, any acknowledged change left."""
         delivered = {change.revision for change in changes}
-        ended = read.f == "drain" and not changes
-        stop = None if ended else bisect_right(self._revisions, max(delivered, default=start - 1))
+        is_end = read.f == "drain" and not changes
+        stop = None if is_end else bisect_right(self._revisions, max(delivered, default=start - 1))
         for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
             change, witness = self._known[revision]
-            due = not ended or (witness.f not in READS and witness.precedes(read))
-            if due and revision not in delivered and read.key in (None, change.key):
-                yield ValueAnomaly("missed change", f"{who} was never told that {change}", (witness, read))
+            is_due = not is_end or (witness.f not in READS and witness.precedes(read))
+            if is_due and revision not in delivered and read.key in (None, change.key):
+                sentence = f"{jepsen_watches.client(read)} was never told that {change}"
+                yield ValueAnomaly("missed change", sentence, (witness, read))
 
     def out_of_time(self) -> Iterator[ValueAnomaly]:
         """Find changes that were acknowledged before a change with a lower revision was requested."""
-        latest: tuple[Change, Operation] | None = None
+        latest: tuple[Change, Operation] | None = None  # The lower revision whose writer was called last.
         for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
             if latest is not None and writer.precedes(latest[1]):
                 yield ValueAnomaly("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))

@@ -11,9 +11,10 @@ from splitbrain.checkers.consistency import grading
 from splitbrain.checkers.consistency.grading import as_data, grade, headline, lines, suspects
 from splitbrain.checkers.consistency.sequential import sequential
 from splitbrain.checkers.consistency.sessions import sessions
-from splitbrain.checkers.consistency.staleness import measure
+from splitbrain.checkers.consistency.staleness import measure_register
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import cas_register, infer, kv, register
+from splitbrain.checkers.orders.versions import versions
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
@@ -116,7 +117,7 @@ def test_the_grade_says_what_each_checker_says() -> None:
         graded = grade(history, model, Budget(), suspects(verdict))
         assert graded.sequential.validity is sequential(model).check(history, Budget()).validity
         assert graded.guarantees == sessions(model).check(history, Budget()).details["guarantees"]
-        measured = measure(model, history)
+        measured = tuple(map(measure_register, versions(model, history)))
         assert max(each.least for each in graded.staleness) == max(each.least for each in measured)
         if graded.key_by_key:
             keys = {each.key for each in history.operations}

@@ -9,9 +9,10 @@ import pytest
 from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.consistency.staleness import measure, sentence, staleness
+from splitbrain.checkers.consistency.staleness import measure_register, sentence, staleness
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import cas_register, register
+from splitbrain.checkers.orders.versions import versions
 from splitbrain.checkers.orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.event import Completion, Event, Invocation
@@ -19,6 +20,10 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 NO_CAS = {"cas": False, "keys": 1, "unique": True}
+
+
+def measure(model, history):
+    return tuple(map(measure_register, versions(model, history)))
 
 
 def one_after_another(*steps: tuple[str, Value]) -> History:
