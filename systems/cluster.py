@@ -110,8 +110,8 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     def servers(self) -> set[Address | str]:
         """Server identities that survive restarts: addresses, or container IDs where the address may change."""
         members = self.containers.servers if self.containers else {}
-        moving = {node: member.id for node, member in members.items() if member.ports}
-        return {moving.get(node, address) for node, address in self.nodes.items()}
+        container_ids = {node: member.id for node, member in members.items() if member.ports}
+        return {container_ids.get(node, address) for node, address in self.nodes.items()}
 
     @property
     def secrets(self) -> dict[str, str]:
@@ -124,7 +124,8 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
         because masking the name would reveal it.
         """
         names = " ".join((self.client, *self.nodes, self.settings.get("user", ""), self.settings.get("database", "")))
-        for placeholder, secret in sorted(self._placeholders().items(), key=lambda pair: -len(pair[1])):
+        longest_first = sorted(self._placeholders().items(), key=lambda pair: -len(pair[1]))
+        for placeholder, secret in longest_first:
             if len(secret) >= SHORTEST_SECRET and secret not in names and secret not in placeholder:
                 text = text.replace(secret, placeholder)
         return text
@@ -143,7 +144,8 @@ def address_of(text: str, port: int) -> Address:
     """Parse `host:port`, or `host` with the default `port`. Raise UsageError, which does not quote the input."""
     try:
         parts = urlsplit(f"//{text}")
-        if parts.hostname and parts.netloc == text and not set(text) & set("@ ,") and (parts.port or port):
+        is_only_address = parts.netloc == text and set(text).isdisjoint("@ ,")
+        if parts.hostname and is_only_address and (parts.port or port):
             return Address(parts.hostname, parts.port or port)
     except ValueError:
         pass

@@ -218,10 +218,10 @@ def _unlabelled(data: Any) -> Any:
 
 @cache
 def _class_tagged(name: str) -> type[Message]:
-    kinds = [Message]
-    for kind in kinds:
-        kinds += kind.__subclasses__()
-    return {tag(kind): kind for kind in kinds}[name]
+    classes = [Message]
+    for message_class in classes:
+        classes += message_class.__subclasses__()
+    return {tag(message_class): message_class for message_class in classes}[name]
 
 
 def _decode_labelled(payload: msgspec.Raw) -> Message:

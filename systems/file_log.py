@@ -51,7 +51,9 @@ class FileLog:
         self.writes: list[Write] = []
         self._storage = storage
         self._changes = 0
+        """The sequence number of the latest change. A change's storage key begins with its number."""
         self._newest = ROOT
+        """The highest file number so far."""
         self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
         """For each file or directory, the keys of the changes that its next sync makes durable."""
         self._needs: dict[str, tuple[str, ...]] = {}
@@ -96,8 +98,10 @@ class FileLog:
         for entry in entries:
             self._unsynced[entry.directory].add(key)
             self._latest[entry.directory][entry.name] = key
-            above = (self._latest[directory].get(name, "") for directory, name in self.tree.path_to(entry.directory))
-            self._names_of[entry.number].update((key, *above))
+            ancestor_keys = (
+                self._latest[directory].get(name, "") for directory, name in self.tree.path_to(entry.directory)
+            )
+            self._names_of[entry.number].update((key, *ancestor_keys))
         return key
 
     def to_sync(self, number: int, *, with_path: bool = False) -> Collection[str]:
@@ -108,11 +112,11 @@ class FileLog:
         keys = self._unsynced.pop(number, set())
         if with_path:
             keys |= self._names_of.pop(number, set())
-        todo = [*keys]
-        while todo:
-            needs = self._needs.pop(todo.pop(), ())
+        pending = [*keys]
+        while pending:
+            needs = self._needs.pop(pending.pop(), ())
             keys.update(needs)
-            todo += needs
+            pending += needs
         return keys
 
     def synced_all(self) -> None:

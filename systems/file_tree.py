@@ -77,7 +77,9 @@ class Tree:
 
     def kind_of(self, number: int) -> str:
         """FILE, DIRECTORY or LINK."""
-        return DIRECTORY if number in self.directories else LINK if number in self.targets else FILE
+        if number in self.directories:
+            return DIRECTORY
+        return LINK if number in self.targets else FILE
 
     def entries(self) -> Iterator[Entry]:
         """Entries from which an equal tree can be built."""

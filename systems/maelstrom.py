@@ -74,7 +74,9 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
 
 def nanoseconds(time: str) -> int:
     """Convert a duration such as `100ms` or `1.5s` to nanoseconds."""
-    return round(float(time.removesuffix("s").removesuffix("m")) * (SECOND // 1000 if time.endswith("ms") else SECOND))
+    unit_ns = SECOND // 1000 if time.endswith("ms") else SECOND
+    number = float(time.removesuffix("s").removesuffix("m"))
+    return round(number * unit_ns)
 
 
 def settle(options: Iterable[tuple[str, str]]) -> int:

@@ -36,8 +36,11 @@ class Disk:
     def copy(self) -> "Disk":
         """Return an independent copy."""
         other = Disk()
-        other.visible, other._durable, other._last = dict(self.visible), dict(self._durable), self._last
-        other._unsynced, other._syncs = dict(self._unsynced), dict(self._syncs)
+        other.visible = dict(self.visible)
+        other._durable = dict(self._durable)
+        other._last = self._last
+        other._unsynced = dict(self._unsynced)
+        other._syncs = dict(self._syncs)
         return other
 
     @property
@@ -100,14 +103,14 @@ class Disk:
         self.crash_keeping([number < keep_prefix for number in range(len(self._unsynced))])
 
     def crash_keeping(self, kept: Sequence[bool], torn: float | None = None) -> None:
-        """Simulate a kill that keeps a subset of the unsynced writes. `kept` has one flag per write, in order.
+        """Simulate a kill that keeps a subset of the unsynced writes. `survives` has one flag per write, in order.
 
         Syncs that started before the last kept write count as finished, so their writes are kept too.
 
         With `torn`, the last kept write is truncated to that fraction of its length if it is a str, bytes or tuple. A
         torn write of any other type is lost.
         """
-        chosen = {number for number, is_kept in zip(self._unsynced, kept, strict=True) if is_kept}
+        chosen = {number for number, is_survivor in zip(self._unsynced, kept, strict=True) if is_survivor}
         last = max(chosen, default=0)
         for mark, keys in self._syncs.items():
             if mark < last:

@@ -410,13 +410,8 @@ class System:
                 raise argument_error('System.mode must be "simulated" or "real"', self.mode)
             object.__setattr__(self, "world", "local" if self.mode == "real" else self.mode)
         argument: Any = self.workloads
-        workloads = (
-            (argument,)
-            if isinstance(argument, str)
-            else tuple(argument)
-            if isinstance(argument, Iterable)
-            else (argument,)
-        )
+        is_collection = isinstance(argument, Iterable) and not isinstance(argument, str)
+        workloads = tuple(argument) if is_collection else (argument,)
         if not all(isinstance(each, str) for each in workloads):
             raise argument_error(
                 "`workloads` must be names, such as 'register', or 'my_module:workload' for your own", argument

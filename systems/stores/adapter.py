@@ -55,13 +55,15 @@ class StoreAdapter(Database):
                 path.write_text(self._text(content, site))
 
     def commands(self, site: Site) -> list[list[str]]:
-        command, joining = self.command[site.group], self._join_arguments(site, quotes_paths=True)
+        command = self.command[site.group]
+        joining = self._join_arguments(site, quotes_paths=True)
         if isinstance(command, str):
             line = Fields(self.settings, site, quotes_paths=True, join=joining).fill(command)
         else:
             result = command(site)
             line = result if isinstance(result, str) else shlex.join(map(str, result))
-        if not any(isinstance(each, str) and "{join}" in each for each in (command, *self.env.values())):
+        has_join_field = any(isinstance(text, str) and "{join}" in text for text in (command, *self.env.values()))
+        if not has_join_field:
             line += f" {joining}"
         program, *arguments = words_of(line, self.settings.here)
         if isinstance(command, str):
@@ -82,8 +84,8 @@ class StoreAdapter(Database):
             self.after_start(site)
 
     def connect(self, site: Site) -> StoreClient:
-        fallbacks = [each.name for each in site.others if group_of(self, each).clients]
-        primaries = [each.name for each in site.servers() if self.writes_to in (each.name, each.group)]
+        fallbacks = [server.name for server in site.others if group_of(self, server).clients]
+        primaries = [server.name for server in site.servers() if self.writes_to in (server.name, server.group)]
         client = StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
         client.reconnects = isinstance(self.client, Process)  # so that the program outlives an unknown outcome
         return client

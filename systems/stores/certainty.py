@@ -74,11 +74,15 @@ def _is_definite(pattern: Pattern, response: Response) -> bool:
 def _of_rejection(protocol: StoreProtocol, response: Response) -> Certainty:
     """A rejection usually also names the leader, so its phrase need not be the whole response."""
     patterns = matching(protocol.not_leader, response)
-    phrases = [each for each in patterns if isinstance(each, str) and not is_whole_response(each, response)]
+    phrases = [pattern for pattern in patterns if isinstance(pattern, str) and not is_whole_response(pattern, response)]
     if not phrases or phrases != patterns:
         return "certain"
     acknowledgements = [] if protocol.ok is None or response.is_error else affirming(protocol.ok, response)
-    if any(isinstance(each, str | re.Pattern) for each in acknowledgements):
+    if any(isinstance(pattern, str | re.Pattern) for pattern in acknowledgements):
         return "ambiguous"
-    as_words = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)
-    return "certain" if any(re.search(each, response.text, re.IGNORECASE) for each in as_words) else "guess"
+    whole_word_patterns = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)
+    return (
+        "certain"
+        if any(re.search(pattern, response.text, re.IGNORECASE) for pattern in whole_word_patterns)
+        else "guess"
+    )

@@ -39,20 +39,23 @@ class StoreClient:
         self._kinds = kinds
         self._open_channel = open_channel
         self._channels: dict[str, Channel] = {}
-        self._id = self._sequence = 0
+        self._id = 0
+        """The `{client}` field: the `{id}` of this connection's first operation."""
+        self._sequence = 0
 
     def invoke(self, op: Invocation) -> Value:
         self._id = self._id or op.operation + 1
         self._sequence += 1
         self.store_exchanges = []
         arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
-        match "write" if op.f == "put" else op.f, op.input:
+        match op.f, op.input:
             case "read", _:
                 stored = self.call("read", arguments)
                 return None if stored is None else from_store(str(stored))
             case "get", _:
-                return str(from_store(str(self.call("read", arguments) or "")))
-            case "write", value:
+                stored = self.call("read", arguments) or ""
+                return str(from_store(str(stored)))
+            case "write" | "put", value:
                 self.call("write", arguments._replace(value=to_store(value)))
                 return None
             case "append", value if "append" in self._kinds:
@@ -68,11 +71,11 @@ class StoreClient:
         """Try each server at most once, and only while the request has certainly had no effect."""
         rejections: list[Rejected] = []
         tried: set[str] = set()
-        waiting = [self._site.name, self.answered_by, *self._fallbacks]
+        candidates = [self._site.name, self.answered_by, *self._fallbacks]
         if self._primaries and kind != "read":
-            waiting = [name for name in (*waiting, *self._primaries) if name in self._primaries]
-        while waiting:
-            name = waiting.pop(0)
+            candidates = [name for name in (*candidates, *self._primaries) if name in self._primaries]
+        while candidates:
+            name = candidates.pop(0)
             if name in tried:
                 continue
             tried.add(name)
@@ -85,7 +88,7 @@ class StoreClient:
             except Rejected as rejection:
                 rejections.append(rejection)
                 if rejection.hint:
-                    waiting.insert(0, rejection.hint)
+                    candidates.insert(0, rejection.hint)
         self.answered_by = self._site.name
         raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))
 

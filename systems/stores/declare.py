@@ -99,7 +99,8 @@ def store(
         if not isinstance(value, Mapping):
             raise UsageError(f"store(): {argument} is {value!r:.80}: pass a dictionary")
     kinds = _kinds_of(client)
-    adapter = (StoreAdapterWithRoles if "status" in kinds else StoreAdapter)(
+    adapter_class = StoreAdapterWithRoles if "status" in kinds else StoreAdapter
+    adapter = adapter_class(
         command=_commands_by_group(command, groups),
         client=client,
         kinds=kinds,
@@ -216,10 +217,9 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields("command", command, (*server_fields, "join"))
     for name, text in adapter.env.items():
         require_known_fields(f"env[{name!r}]", text, (*server_fields, "join"))
+    file_name_fields = [field for field in peer_fields if field not in ("here", "directory")]
     for name, text in adapter.files.items():
-        require_known_fields(
-            "a name in files", name, [each for each in peer_fields if each not in ("here", "directory")]
-        )
+        require_known_fields("a name in files", name, file_name_fields)
         require_known_fields(f"files[{name!r}]", text, server_fields)
         if Path(name).is_absolute() or ".." in Path(name).parts:
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
@@ -227,5 +227,6 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields("the client's command", adapter.client.command, (*server_fields, "client"))
         words_of(adapter.client.command, settings.here)
     if isinstance(adapter.client, StoreProtocol):
-        for name, template in (*adapter.client.templates.items(), *getattr(adapter.client, "headers", {}).items()):
+        headers = getattr(adapter.client, "headers", {})
+        for name, template in (*adapter.client.templates.items(), *headers.items()):
             require_known_fields(name, template, (*Arguments._fields, *server_fields))

@@ -94,7 +94,8 @@ def require_known_fields(argument: str, template: object, known: Collection[str]
     except ValueError as error:
         raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
     for name in used:
-        if (name.removeprefix("first.") if "first" in known else name) not in known:
+        field = name.removeprefix("first.") if "first" in known else name
+        if field not in known:
             raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose from {', '.join(known)}")
 
 

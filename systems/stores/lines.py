@@ -44,10 +44,11 @@ class _LineCodec:
         if self._greeting:
             if self._greeting not in self._unread:
                 return None
-            self._unread, self._greeting = self._unread.partition(self._greeting)[2], b""
+            _, _, self._unread = self._unread.partition(self._greeting)
+            self._greeting = b""
         if not self._unread:
             return None
-        if not self._until:
+        if not self._until:  # The response ends when the server closes the connection.
             return None if data else Response(text_of(self._unread))
         if isinstance(self._until, str):
             content, end, rest = self._unread.partition(self._until.encode())

@@ -97,7 +97,8 @@ class _Program:
             if pipe.fd == self._stdin:
                 self._send()
             elif data := os.read(pipe.fd, CHUNK):
-                pipe.data(data)
+                on_output = pipe.data
+                on_output(data)
             else:
                 self._pipes.unregister(pipe.fd)
 
@@ -148,7 +149,8 @@ class _Program:
 
 def _excerpt(output: bytes) -> str:
     """Keep both ends: Go and Java print the error before its stack trace, and Python after it."""
-    text, half = " ".join(text_of(output).split()), QUOTED_CHARACTERS // 2
+    text = " ".join(text_of(output).split())
+    half = QUOTED_CHARACTERS // 2
     return text if len(text) <= QUOTED_CHARACTERS else f"{text[:half]} … {text[-half:]}"
 
 

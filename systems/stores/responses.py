@@ -83,12 +83,12 @@ def matching(pattern: Pattern, response: Response) -> list[Pattern]:
 def affirming(pattern: Pattern, response: Response) -> list[Pattern]:
     """Like `matching`, without negated phrases: `NOT_STORED` is not "stored", nor `{"success": false}` "success"."""
 
-    def is_negated(each: Pattern) -> bool:
-        if not isinstance(each, str) or not each:
+    def is_negated(alternative: Pattern) -> bool:
+        if not isinstance(alternative, str) or not alternative:
             return False
-        return all(map(_is_negated, phrase_expression(each).finditer(response.text)))
+        return all(map(_is_negated, phrase_expression(alternative).finditer(response.text)))
 
-    return [each for each in matching(pattern, response) if not is_negated(each)]
+    return [alternative for alternative in matching(pattern, response) if not is_negated(alternative)]
 
 
 def is_whole_response(phrase: str, response: Response) -> bool:
