@@ -79,6 +79,8 @@ def external(
     )
     failover = database.failover if failover is None else failover
     application = is_application(database, failover)
+    if application and defines(database, "checks"):
+        servers = max(group.servers or 1 for group in database.groups.values())
     return System(
         name=name,
         summary=summary,
@@ -95,9 +97,7 @@ def external(
         ),
         workloads=tuple(getattr(each, "name", each) for each in workload_list),
         own_workloads={each.name: each for each in workload_list if hasattr(each, "name")},
-        servers=max(group.servers or 1 for group in database.groups.values())
-        if application and defines(database, "checks")
-        else servers,
+        servers=servers,
         database=database,
         options=options,
         isolation=isolation,
@@ -118,7 +118,9 @@ def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingP
 
 def server_name(group: str, number: int) -> str:
     """Return a name such as n1 or db1, or etcd2-1 for the group etcd2."""
-    return f"{'n' if group == SERVER else group}{'-' if group[-1].isdigit() else ''}{number}"
+    prefix = "n" if group == SERVER else group
+    separator = "-" if group[-1].isdigit() else ""
+    return f"{prefix}{separator}{number}"
 
 
 def _require_sense(database: Database) -> None:
@@ -126,35 +128,40 @@ def _require_sense(database: Database) -> None:
     if not isinstance(argument, Database):
         raise UsageError(f"external() got {argument!r:.80}: pass an instance of a splitbrain.Adapter subclass")
     class_name = type(database).__name__
-    for field in ("refused", "unknown"):
-        error_types = getattr(database, field)
-        if not isinstance(error_types, tuple | list) or not all(
-            isinstance(k, type) and issubclass(k, Exception) for k in error_types
-        ):
-            raise UsageError(
-                f"{class_name}.{field} is {error_types!r:.80}: use a tuple of exception classes, as in (DriverError,)"
-            )
-    groups: object = database.groups
-    if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
-        raise UsageError(
-            f"{class_name}.groups is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}"
-        )
+    _require_exception_classes(f"{class_name}.refused", database.refused)
+    _require_exception_classes(f"{class_name}.unknown", database.unknown)
+    _require_groups(f"{class_name}.groups", database)
+    _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
+
+
+def _require_exception_classes(subject: str, classes: object) -> None:
+    if not isinstance(classes, tuple | list) or not all(map(_is_exception_class, classes)):
+        raise UsageError(f"{subject} is {classes!r:.80}: use a tuple of exception classes, as in (DriverError,)")
+
+
+def _is_exception_class(value: object) -> bool:
+    return isinstance(value, type) and issubclass(value, Exception)
+
+
+def _require_groups(subject: str, adapter: Database) -> None:
+    groups: object = adapter.groups
+    if not isinstance(groups, Mapping) or not all(isinstance(group, Group) for group in groups.values()):
+        raise UsageError(f"{subject} is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}")
+
     for name, group in groups.items():
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]*", str(name)):
             advice = "start with a letter, followed by letters, digits, `_`, `-` or `.`"
-            raise UsageError(f"{class_name}.groups: {name!r} is not a valid group name: {advice}")
+            raise UsageError(f"{subject}: {name!r} is not a valid group name: {advice}")
         if name == "c":
-            raise UsageError(
-                f"{class_name}.groups: 'c' is not a valid group name, because c1 is a client: choose another name"
-            )
+            raise UsageError(f"{subject}: 'c' is not a valid group name, because c1 is a client: choose another name")
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
-            raise UsageError(f"{class_name}.groups: {name} has {group.servers!r} servers: use 1 or more")
-        _require_settings(f"{class_name}.groups: {name}", group)
+            raise UsageError(f"{subject}: {name} has {group.servers!r} servers: use 1 or more")
+        _require_settings(f"{subject}: {name}", group)
+
     for name in groups.keys() & deploy(1, None, groups).servers.keys():
-        raise UsageError(f"{class_name}.groups: {name} is also the name of a server of another group: rename one")
-    if groups and not any(group.clients for group in groups.values()) and not defines(database, "checks"):
-        raise UsageError(f"{class_name}.groups: clients have no server to connect to: set clients=True in one group")
-    _require_checks(f"{class_name}.checks", database.checks() if callable(database.checks) else None)
+        raise UsageError(f"{subject}: {name} is also the name of a server of another group: rename one")
+    if groups and not any(group.clients for group in groups.values()) and not defines(adapter, "checks"):
+        raise UsageError(f"{subject}: clients have no server to connect to: set clients=True in one group")
 
 
 def _require_settings(subject: str, group: Group) -> None:
@@ -181,11 +188,12 @@ def _require_checks(subject: str, checks: object) -> None:
 
 def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
     """Return the first server that accepts writes, starting with `site`. Raise OSError if there is none."""
+    timeout = max(SOON, site.timeout / 10) if site.others else site.timeout
     problem = ""
-    for each in (site, *site.others):
+    for server in (site, *site.others):
         try:
-            if takes_writes(replace(each, timeout=max(SOON, site.timeout / 10)) if site.others else each):
-                return each
+            if takes_writes(replace(server, timeout=timeout)):
+                return server
         except OSError as error:
             problem = f": {error}"
     raise ConnectionRefusedError(f"no primary{problem}")

@@ -18,14 +18,14 @@ _idle: dict[tuple[str, str, int], Any] = {}
 
 
 def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C], T]) -> T:
-    """Return `ask(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
+    """Return `query(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
 
-    `ask` must have no side effects, because it may be retried. After an error the connection is closed, so that a late
+    `query` must have no side effects, because it may be retried. After an error the connection is closed, so that a late
     response is never read.
     """
     key = site.name, site.address, port
 
-    def ask_and_keep(connection: C) -> T:
+    def query_and_cache(connection: C) -> T:
         with closed_on_error(connection):
             response = ask(connection)
         _idle[key] = connection
@@ -33,9 +33,9 @@ def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C],
 
     if key in _idle:
         try:
-            return ask_and_keep(_idle.pop(key))
+            return query_and_cache(_idle.pop(key))
         except TimeoutError:
             raise
         except (OSError, Unknown):
             pass
-    return ask_and_keep(connect())
+    return query_and_cache(connect())

@@ -14,7 +14,8 @@ from splitbrain.histories.operation import Value
 from ..database import Connection, Database, Program, Refused, Site, Unknown
 from .declare import external, unequal
 
-CLIENTS, PEERS = 6640, 6644
+CLIENTS = 6640
+PEERS = 6644
 NAME = "splitbrain"
 INSTALL = "install Open vSwitch's database (Debian: openvswitch-switch)"
 SCHEMA = {
@@ -98,7 +99,9 @@ class Session:
         self._local = site.options.get("reads") == "local"
         self._socket = site.connect(CLIENTS)
         self._heard = ""
+        """Received text that has not been parsed yet."""
         self._count = 0
+        """The id of the latest request."""
 
     def close(self) -> None:
         self._socket.close()

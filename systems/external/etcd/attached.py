@@ -37,7 +37,8 @@ class EtcdClient(ClusterClient):
                         raise
                     gateway.log_in()  # newer versions need a token for the status, and tokens expire
                     status = gateway.status()
-                leader, header = status.get("leader", "0"), status["header"]
+                leader = status.get("leader", "0")
+                header = status["header"]
                 role = LEADER if leader == header["member_id"] else "follower"
                 yield Status(role, header["revision"], "had no leader" if leader == "0" else "")
 

@@ -63,15 +63,11 @@ class Galera(Database):
         data = site.directory / "data"
         is_restart = (data / "grastate.dat").exists()
         bootstraps = site.first and not is_restart
+        wrapper = ("sh", "-c", START) if is_restart else ()
         provider_options = f"gmcast.listen_addr=tcp://{site.address}:{GROUP};pc.wait_prim_timeout=PT90S;gcache.size=16M"
         return [
             [
-                *(
-                    *unprivileged(),
-                    *(("sh", "-c", START) if is_restart else ()),
-                    site.binary("mariadbd"),
-                    "--no-defaults",
-                ),
+                *(*unprivileged(), *wrapper, site.binary("mariadbd"), "--no-defaults"),
                 *(f"--datadir={data}", "--skip-grant-tables"),
                 *(f"--socket={site.directory}/s", f"--pid-file={site.directory}/pid", f"--bind-address={site.address}"),
                 *("--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", "--innodb-log-file-size=8M"),

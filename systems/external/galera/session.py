@@ -10,7 +10,8 @@ from pymysql.constants import CLIENT, CR
 from ...database import Site, closed_on_error
 from ..drivers import os_errors
 
-PORT, GROUP = 3306, 4567
+PORT = 3306
+GROUP = 4567
 ISOLATION: Final = {
     "repeatable_read": "repeatable read",
     "snapshot": "repeatable read",

@@ -52,10 +52,10 @@ class MongoDBClient(ClusterClient):
 
     def connect(self, site: Site) -> Connection:
         """Connect to the replica set, or directly to the primary if port mapping hides the advertised addresses."""
-        endpoints = {each.endpoint.lower() for each in site.servers()}
-        for each in (site, *site.others):
+        endpoints = {server.endpoint.lower() for server in site.servers()}
+        for server in (site, *site.others):
             with suppress(OSError):
-                if endpoints.intersection(self.announced(each) or endpoints):
+                if endpoints.intersection(self.announced(server) or endpoints):
                     return Client(site)
                 break
         if site.options.get("reads") == "secondary":

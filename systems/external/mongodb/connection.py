@@ -87,7 +87,8 @@ class Client:
             raise (NoPrimary("no primary") if unsent else Unknown(reason(error))) from None
 
     def _read(self, key: Value, session: ClientSession | None = None) -> Value:
-        document = (self._reads if session is None else self.documents).find_one({"_id": key}, session=session)
+        documents = self._reads if session is None else self.documents
+        document = documents.find_one({"_id": key}, session=session)
         return to_value((document or {}).get("value"))
 
     def _update(self, key: Value, operator: str, value: Value, session: ClientSession | None = None) -> None:

@@ -20,13 +20,13 @@ NAME: Final = "splitbrain"
 """The name of the replica set, database and collection, except on an existing cluster with different names."""
 
 
-def link(sites: Sequence[Site], **given: Any) -> Link:
+def link(sites: Sequence[Site], **options: Any) -> Link:
     """Return a driver for these servers. It connects lazily, and times out before the operation does."""
     site = sites[0]
     timeout = int(site.timeout * EARLIER * 1000)
     with ExitStack() as stack:
-        given |= _login(site) | _tls(site, stack)
-        return MongoClient([each.endpoint for each in sites], timeoutMS=timeout, **given)
+        options |= _login(site) | _tls(site, stack)
+        return MongoClient([each.endpoint for each in sites], timeoutMS=timeout, **options)
 
 
 @contextmanager
@@ -82,4 +82,5 @@ def _tls(site: Site, stack: ExitStack) -> Document:
         if mode == "unverified"
         else {"tlsDisableOCSPEndpointCheck": True}  # it would contact the host that a certificate names
     )
-    return {"tls": True, "tlsAllowInvalidHostnames": mode != "on", **checks, **{k: v for k, v in files.items() if v}}
+    files = {option: path for option, path in files.items() if path}
+    return {"tls": True, "tlsAllowInvalidHostnames": mode != "on", **checks, **files}

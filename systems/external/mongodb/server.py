@@ -45,7 +45,8 @@ class MongoDB(Database):
     def ready(self, site: Site) -> bool:
         """Return whether the server is a primary or secondary, or is waiting for the replica set to be initiated."""
         state = _state(site)
-        return bool(state["isWritablePrimary"] or state.get("secondary") or not (site.joins or "setName" in state))
+        awaits_initiation = not site.joins and "setName" not in state
+        return bool(state["isWritablePrimary"] or state.get("secondary") or awaits_initiation)
 
     def set_up(self, site: Site) -> None:
         servers = site.servers()

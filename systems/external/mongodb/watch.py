@@ -48,9 +48,14 @@ class Documents:
         self._closed = False
 
     def change(self, key: str, value: Value) -> int | None:
-        documents, query = self._client.documents, {"_id": key}
+        documents = self._client.documents
+        query = {"_id": key}
         with self._client.outcomes():
-            result = documents.delete_one(query) if value is None else documents.replace_one(query, {"v": value}, True)
+            result = (
+                documents.delete_one(query)
+                if value is None
+                else documents.replace_one(query, {"v": value}, upsert=True)
+            )
         response = result.raw_result or {}
         return _revision(response["operationTime"]) if response["n"] else None
 

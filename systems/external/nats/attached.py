@@ -36,12 +36,15 @@ class NatsClient(ClusterClient):
 
     def watch(self, site: Site) -> Statuses:
         with closing(Bucket(site)) as bucket:
-            name, role, last_contact = bucket.info.get("server_name"), "", monotonic()
+            name = bucket.info.get("server_name")
+            role = ""
+            last_contact = monotonic()
             inbox = bucket.run(bucket.driver.subscribe(bucket.driver.new_inbox()))
             while True:
                 for state in bucket.run(_poll(bucket, inbox)):
                     if "error" not in state and (leader := state.get("cluster", {"leader": name}).get("leader")):
-                        role, last_contact = LEADER if leader == name else "follower", monotonic()
+                        role = LEADER if leader == name else "follower"
+                        last_contact = monotonic()
                 yield Status(role) if monotonic() - last_contact < SILENCE else Status(trouble="had no leader")
 
     def announced(self, site: Site) -> Sequence[str]:

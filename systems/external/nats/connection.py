@@ -13,7 +13,9 @@ from splitbrain.histories.operation import Value
 from ...database import Refused, Site, Unknown
 from .session import Session
 
-CLIENTS, MONITOR, PEERS = 4222, 8222, 6222
+CLIENTS = 4222
+MONITOR = 8222
+PEERS = 6222
 BUCKET = "bench"
 STREAM = f"KV_{BUCKET}"
 NO_MESSAGE = 10037
@@ -30,10 +32,12 @@ class Bucket(Session):
         self._direct = site.options.get("reads") == "direct"
         self._large = site.options.get("values") == "large"
         self._name = site.prefix or BUCKET
-        self.stream, self._subjects = f"KV_{self._name}", f"$KV.{self._name}."
+        self.stream = f"KV_{self._name}"
+        self._subjects = f"$KV.{self._name}."
         # `streams.key_value` would ask the leader, which a server that is cut off cannot reach.
         self._bucket = KeyValue(self._name, self.stream, self._subjects, self.streams, self._direct)
         self._seen: dict[str, tuple[Value, int]] = {}
+        """The (value, revision) that this client last read or wrote, by key."""
         self._server = site.name
 
     @property

@@ -57,8 +57,10 @@ class Nats(Database):
             bucket.create(len(site.addresses))
 
     def role(self, site: Site) -> str:
-        leaders = [one["cluster"].get("leader") for one in _streams(_monitor(site))]
-        return "" if not leaders else "leader" if leaders[0] == site.name else "follower"
+        leaders = [stream["cluster"].get("leader") for stream in _streams(_monitor(site))]
+        if not leaders:
+            return ""
+        return "leader" if leaders[0] == site.name else "follower"
 
     def connect(self, site: Site) -> Connection:
         return Bucket(site, strict=is_strict(site))
@@ -74,7 +76,7 @@ def _is_replicated(stream: dict[str, Any]) -> bool:
 
 def _contents(site: Site) -> tuple[tuple[int, int], ...]:
     """Return the last sequence number and the message count. Only the count reveals a replica with a gap."""
-    return tuple((one["state"]["last_seq"], one["state"]["messages"]) for one in _streams(_monitor(site)))
+    return tuple((stream["state"]["last_seq"], stream["state"]["messages"]) for stream in _streams(_monitor(site)))
 
 
 def _monitor(site: Site) -> dict[str, Any]:
@@ -101,4 +103,4 @@ def _jetstream(connection: http.client.HTTPConnection) -> dict[str, Any]:
 def _streams(status: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the test's stream from a server's status, as a list that is empty if the server does not know it."""
     accounts = status.get("account_details") or ()
-    return [one for account in accounts for one in account.get("stream_detail") or () if one["name"] == STREAM]
+    return [stream for account in accounts for stream in account.get("stream_detail") or () if stream["name"] == STREAM]

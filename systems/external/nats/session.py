@@ -96,9 +96,11 @@ class Session:
             self._end()
 
         password = site.settings.get("password")
-        options: Any = {"user": site.settings["user"], "password": password} if "user" in site.settings else {}
-        options = options or {"token": password}
-        options |= {"allow_reconnect": False, "connect_timeout": site.timeout} if strict else {}
+        options: Any = {"token": password}
+        if "user" in site.settings:
+            options = {"user": site.settings["user"], "password": password}
+        if strict:
+            options |= {"allow_reconnect": False, "connect_timeout": site.timeout}
         await self.driver.connect(f"nats://{site.endpoint}", failed, closed_cb=closed, tls=site.tls, **options)
         self._connected = True
 

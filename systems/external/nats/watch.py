@@ -42,13 +42,14 @@ class Stream(Session):
     def changes(self, start: int) -> Iterator[Change | int]:
         """A consumer skips purged messages silently, so the stream's state is requested at a gap."""
         for change in self._consume(start):
-            if change[0] > start:
+            revision, _, _ = change
+            if revision > start:
                 state = self.run(self.stream_info(STREAM, {}))["state"]
-                if state["last_seq"] >= change[0]:  # Otherwise the state came from a lagging server.
+                if state["last_seq"] >= revision:  # Otherwise the state came from a lagging server.
                     yield state["first_seq"] if state["first_seq"] > start else change
                 return
             yield change
-            start = change[0] + 1
+            start = revision + 1
 
     def _consume(self, start: int) -> Iterator[Change]:
         inbox = self.run(self.driver.subscribe(self.driver.new_inbox()))

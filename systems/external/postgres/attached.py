@@ -53,8 +53,8 @@ class PostgresClient(ClusterClient):
 
     def remove(self, site: Site) -> None:
         """Drop the schema on every primary, because a promoted replica may run alongside the old primary."""
-        for each in primaries(site, lambda each: not follows(each)):
-            query(each, f"drop schema if exists {site.prefix} cascade")
+        for server in primaries(site, lambda server: not follows(server)):
+            query(server, f"drop schema if exists {site.prefix} cascade")
 
 
 CLIENT = PostgresClient()

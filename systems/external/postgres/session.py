@@ -31,10 +31,10 @@ class Session(psycopg.Connection[Row]):
         return super().wait(_until(monotonic() + self.seconds, gen), *args, **kwargs)
 
 
-def session(site: Site, **given: Any) -> Session:
+def session(site: Site, **options: Any) -> Session:
     """Connect to this server, with timeouts and without prepared statements. Raise OSError on failure."""
     target = {"host": site.address, "port": site.port, "target_session_attrs": "any"}
-    connection = _connect(site, **target, connect_timeout=ceil(site.timeout), prepare_threshold=None, **given)
+    connection = _connect(site, **target, connect_timeout=ceil(site.timeout), prepare_threshold=None, **options)
     connection.seconds = site.timeout
     return connection
 
@@ -42,7 +42,8 @@ def session(site: Site, **given: Any) -> Session:
 def default_session(site: Site) -> Session:
     """Connect with the driver's defaults to the first writable server that libpq finds. Raise OSError on failure."""
     servers = (site, *site.others)
-    hosts, ports = ",".join(each.address for each in servers), ",".join(str(each.port) for each in servers)
+    hosts = ",".join(server.address for server in servers)
+    ports = ",".join(str(server.port) for server in servers)
     return _connect(site, host=hosts, port=ports, target_session_attrs="read-write")
 
 

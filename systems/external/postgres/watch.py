@@ -64,7 +64,8 @@ class Table:
         put = f"insert into watched values ('{key}', {value}) on conflict (key) do update set value = excluded.value"
         revision = None
         self._sql("begin")
-        if self._sql((f"delete from watched where key = '{key}'" if value is None else put) + " returning key"):
+        statement = f"delete from watched where key = '{key}'" if value is None else put
+        if self._sql(f"{statement} returning key"):
             self._sql("select pg_advisory_xact_lock(1)")
             revision = int(self._sql("select pg_logical_emit_message(true, 'revision', '') - '0/0'")[0][0])
         self._sql("commit")
@@ -87,11 +88,13 @@ class Table:
     def _replicate(self, source: str) -> Iterator[Change]:
         rows = []
         for body in self._copied(f"START_REPLICATION {source}"):
+            # An XLogData message is "w", three 64-bit fields (first the log position), and the plugin's output.
             text = body[25:].decode() if body.startswith(b"w") else ""
             if row := ROW.match(text):
                 rows.append((row[1], None if row[2] is None else int(row[2])))
             elif text.startswith("message:"):
-                yield from ((struct.unpack_from("!Q", body, 1)[0], key, value) for key, value in rows)
+                (revision,) = struct.unpack_from("!Q", body, 1)
+                yield from ((revision, key, value) for key, value in rows)
                 rows.clear()
 
     def _copied(self, command: str) -> Iterator[bytes]:
@@ -103,9 +106,12 @@ class Table:
         result = libpq.get_result()
         if result is None or result.status != ExecStatus.COPY_BOTH:
             raise Unknown(libpq.get_error_message())
-        while (message := libpq.get_copy_data(1))[0] >= 0:
-            if message[0]:
-                yield bytes(message[1])
+        while True:
+            size, data = libpq.get_copy_data(1)  # Does not block.
+            if size < 0:
+                return
+            if size:
+                yield bytes(data)
             else:
                 self._receive()
 

@@ -10,7 +10,8 @@ from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 
-CLIENTS, PEERS = 7000, 7001
+CLIENTS = 7000
+PEERS = 7001
 
 
 def ask_once(site: Site, f: str) -> Value:

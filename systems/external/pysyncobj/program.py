@@ -40,23 +40,23 @@ class Store(SyncObjConsumer):  # type: ignore[misc]
         return sorted(self.elements) if key is None else self.registers.get(key)
 
     @replicated  # type: ignore[untyped-decorator]
-    def read(self, key: str | None, given: None) -> Any:
+    def read(self, key: str | None, argument: None) -> Any:
         return self.look(key)
 
     @replicated  # type: ignore[untyped-decorator]
-    def write(self, key: str, given: Any) -> None:
-        self.registers[key] = given
+    def write(self, key: str, argument: Any) -> None:
+        self.registers[key] = argument
 
     @replicated  # type: ignore[untyped-decorator]
-    def cas(self, key: str, given: list[Any]) -> bool:
-        if self.registers.get(key) != given[0]:
+    def cas(self, key: str, argument: list[Any]) -> bool:
+        if self.registers.get(key) != argument[0]:
             return False
-        self.registers[key] = given[1]
+        self.registers[key] = argument[1]
         return True
 
     @replicated  # type: ignore[untyped-decorator]
-    def add(self, key: None, given: int) -> None:
-        self.elements.add(given)
+    def add(self, key: None, argument: int) -> None:
+        self.elements.add(argument)
 
 
 def member(store: Store, me: str, others: list[str], journal: str, **settings: Any) -> SyncObj:
@@ -77,15 +77,16 @@ class Handler(socketserver.StreamRequestHandler):
             self.wfile.write(json.dumps(answer(*json.loads(line))).encode() + b"\n")
 
 
-def answer(f: str, key: str | None, given: Any, local: bool) -> list[Any]:
+def answer(f: str, key: str | None, argument: Any, local: bool) -> list[Any]:
     """Execute a request and return its response."""
     if f == "role":
-        leader = cluster._getLeader()
-        return ["ok", "" if leader is None else "leader" if cluster._isLeader() else "follower"]
+        if cluster._getLeader() is None:
+            return ["ok", ""]
+        return ["ok", "leader" if cluster._isLeader() else "follower"]
     if local and f == "read":
         return ["ok", store.look(key)]
     try:
-        return ["ok", getattr(store, f)(key, given, sync=True, timeout=PATIENCE)]
+        return ["ok", getattr(store, f)(key, argument, sync=True, timeout=PATIENCE)]
     except SyncObjException as error:
         return ["fail" if error.errorCode in NOT_DONE else "info", f"PySyncObj: {error.errorCode}"]
 

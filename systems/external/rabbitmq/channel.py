@@ -33,9 +33,13 @@ class Channel:
     def __init__(self, site: Site, *, strict: bool = True) -> None:
         self._timeout = EARLIER * site.timeout if strict else None
         self._news: deque[Any] = deque()
+        """Responses and errors. pika's callbacks add them with `_tell`, and `_next` waits for one."""
         self._confirms = False
         self._connection: Any = pika.SelectConnection(
-            _parameters(site, self._timeout), self._tell, self._end, self._end
+            _parameters(site, self._timeout),
+            on_open_callback=self._tell,
+            on_open_error_callback=self._end,
+            on_close_callback=self._end,
         )
         self._loop = self._connection.ioloop
         self._loop.activate_poller()

@@ -82,10 +82,10 @@ class RedisClient(ClusterClient):
     def remove(self, site: Site) -> None:
         """Delete the keys at every primary, because there are two for a while after a failover."""
         _delete(_primary(site), [ELEMENTS, *site.keys])
-        for each in (site, *site.others):
+        for server in (site, *site.others):
             with suppress(OSError):
-                if _field(each, "role") == "master":
-                    _delete(each, [ELEMENTS, *site.keys])
+                if _field(server, "role") == "master":
+                    _delete(server, [ELEMENTS, *site.keys])
 
 
 def _for_operations(site: Site) -> Link:
@@ -109,11 +109,11 @@ def _primary(site: Site) -> Site:
 def _announced(site: Site, primary: Mapping[str, Any]) -> Site:
     """Find the server that a sentinel reports. Its address differs in a container network, so also try its run id."""
     host, port = primary["ip"], primary["port"]
-    for each in site.others:
-        if each.name == host or (each.address, each.port) == (host, port):
-            return each
+    for server in site.others:
+        if server.name == host or (server.address, server.port) == (host, port):
+            return server
     with suppress(OSError):
-        return writable(site, lambda each: _field(each, "run_id") == primary["runid"])
+        return writable(site, lambda server: _field(server, "run_id") == primary["runid"])
     name = f"{host}:{port}"
     return replace(site, name=name, addresses={name: host}, ports={name: port})
 

@@ -14,7 +14,8 @@ from ...database import Refused, Site, Unknown
 from ..drivers import is_strict, os_errors, server_at, words
 from .link import Link, following, link
 
-PORT, SENTINEL = 6379, 26379
+PORT = 6379
+SENTINEL = 26379
 NAME = "splitbrain"
 """The name under which the sentinels monitor the primary."""
 ELEMENTS = "elements"
@@ -42,7 +43,9 @@ class Client:
         self._replicas = (replicas or majority(site) - 1) if site.options.get("guarantee") == "wait" else 0
         self._link = self._find(site)
         self._deposed = False
+        """Whether to look up the primary again before the next command."""
         self._follows = hasattr(self._link.connection_pool, "master_address")
+        """Whether the driver is a Sentinel client, which follows failovers."""
         self.reconnects = self._follows or not (is_strict(site) or site.others)
 
     @property
@@ -77,7 +80,8 @@ class Client:
         response = self._ask(command, *arguments)
         if self._replicas:
             try:
-                acknowledged = self._link.wait(self._replicas, int(self._site.timeout * 500))
+                half_timeout_ms = int(self._site.timeout * 500)
+                acknowledged = self._link.wait(self._replicas, half_timeout_ms)
             except RedisError as error:
                 raise Unknown(words(error)) from None
             if acknowledged < self._replicas:
@@ -92,7 +96,8 @@ class Client:
         """
         if self._deposed:
             try:
-                self._link, self._deposed = self._find(self._site), False
+                self._link = self._find(self._site)
+                self._deposed = False
             except OSError as error:
                 raise Refused(f"no connection: {error}") from None
         pool = self._link.connection_pool

@@ -32,9 +32,11 @@ def link(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Lin
 def following(sentinels: list[Site], name: str, sentinel_login: dict[str, Any], **login: Any) -> Link:
     """Return redis-py's default Sentinel client for the primary `name`. It queries the sentinels when it connects."""
     site = sentinels[0]
-    manager: Any = Sentinel([(each.address, each.port) for each in sentinels], sentinel_kwargs=sentinel_login)
-    for each in manager.sentinels:
-        _through(site, each)
+    manager: Any = Sentinel(
+        [(sentinel.address, sentinel.port) for sentinel in sentinels], sentinel_kwargs=sentinel_login
+    )
+    for sentinel in manager.sentinels:
+        _through(site, sentinel)
     return _through(site, manager.master_for(name, decode_responses=True, **login))
 
 
@@ -54,6 +56,7 @@ def _through(site: Site, driver: Link) -> Link:
         base_class.send_command(self, *words, **named)
 
     pool = driver.connection_pool
-    base_class, pool.commands_sent = pool.connection_class, 0
+    pool.commands_sent = 0
+    base_class = pool.connection_class
     pool.connection_class = type("Connection", (base_class,), {"_connect": connect, "send_command": send_command})
     return driver

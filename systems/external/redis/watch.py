@@ -41,14 +41,14 @@ class Stream(Client):
             if first > start:
                 yield first
                 return
-            for identity, fields in entries:
+            for entry_id, fields in entries:
                 [(key, value)] = fields.items()
-                yield _revision(identity), key, json.loads(value)
-                start = _revision(identity) + 1
+                yield _revision(entry_id), key, json.loads(value)
+                start = _revision(entry_id) + 1
 
 
-def _revision(identity: str) -> int:
-    milliseconds, sequence = map(int, identity.split("-"))
+def _revision(entry_id: str) -> int:
+    milliseconds, sequence = map(int, entry_id.split("-"))
     return milliseconds * PER_MILLISECOND + sequence
 
 

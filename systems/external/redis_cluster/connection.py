@@ -32,6 +32,7 @@ class Client:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._asked: list[tuple[str, int]] = []
+        """The (host, port) of each server to which the current operation was sent."""
         timeouts = {"socket_timeout": site.timeout / 2, "socket_connect_timeout": site.timeout / 8}
         strict = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if is_strict(site) else {}
         options: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
@@ -84,8 +85,8 @@ def login(site: Site) -> dict[str, Any]:
     return {"username": settings.get("user"), "password": settings["password"]} if "password" in settings else {}
 
 
-def _connections(site: Site, note: Callable[[tuple[str, int]], None]) -> type[Connection]:
-    """Return a connection class that connects through the site, and calls `note` with each operation's destination."""
+def _connections(site: Site, on_send: Callable[[tuple[str, int]], None]) -> type[Connection]:
+    """Return a connection class that connects through the site, and reports each operation's destination."""
 
     class Noting(Connection):
         def _connect(self) -> socket:
@@ -96,7 +97,7 @@ def _connections(site: Site, note: Callable[[tuple[str, int]], None]) -> type[Co
 
         def send_command(self, *args: Any, **kwargs: Any) -> None:
             if args[0] in COMMANDS:
-                note((self.host, self.port))
+                on_send((self.host, self.port))
             super().send_command(*args, **kwargs)  # type: ignore[no-untyped-call]
 
     return Noting

@@ -46,12 +46,12 @@ class RedisCluster(Database):
         servers = site.servers()
         shards = min(SHARDS, len(servers))
         lines = []
-        for index, each in enumerate(servers):
+        for index, server in enumerate(servers):
             shard = index % shards
             slots = f"{SLOTS * shard // shards}-{SLOTS * (shard + 1) // shards - 1}"
             role, owns = ("master -", f" {slots}") if index < shards else (f"slave {_id(servers[shard])}", "")
-            myself = "myself," * (each.name == site.name)
-            lines.append(f"{_id(each)} {each.endpoint}@{BUS} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
+            myself = "myself," if server.name == site.name else ""
+            lines.append(f"{_id(server)} {server.endpoint}@{BUS} {myself}{role} 0 0 {shard + 1} connected{owns}\n")
         (site.directory / "nodes.conf").write_text("".join(lines) + f"vars currentEpoch {shards} lastVoteEpoch 0\n")
         settings = SERVER_FILE.format(address=site.address, port=PORT, directory=site.directory)
         (site.directory / "redis.conf").write_text(settings)

@@ -108,9 +108,8 @@ class Client:
         try:
             return json.loads(body), _tag(response)
         except ValueError:
-            return body.decode(errors="replace"), _tag(
-                response
-            )  # No client wrote this, and the checker will report it.
+            # No client wrote this, and the checker will report it.
+            return body.decode(errors="replace"), _tag(response)
 
     def _put(self, key: str, value: object, **condition: str) -> Value:
         """Write the object. Return its ETag (None if the server sends none), or False if the condition failed."""

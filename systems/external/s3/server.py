@@ -36,7 +36,8 @@ class SeaweedFS(Database):
     )
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        here, master = site.directory, f"-master={site.servers('master')[0].endpoint}"
+        here = site.directory
+        master = f"-master={site.servers('master')[0].endpoint}"
         first = site.servers("gateway")[0]
         gateway = (f"localSocket={here}/s3.sock", "port.iceberg=0", "iam=false", f"ip.bind={site.address}")
         if site.group == "master":

@@ -102,7 +102,7 @@ class _Stream:
         changes: list[Change] = []
         with suppress(Empty):
             while self._end is None:
-                item = self._received.get(not changes, WAIT)
+                item = self._received.get(block=not changes, timeout=WAIT)
                 if isinstance(item, tuple):
                     changes.append(item)
                     self.position = item[0] + 1

@@ -11,7 +11,9 @@ from ...database import Refused, Site
 from ..drivers import is_strict
 from .session import Session
 
-PORT, PEERS, ELECTION = 2181, 2888, 3888
+PORT = 2181
+PEERS = 2888
+ELECTION = 3888
 REGISTERS, ELEMENTS = "/registers", "/elements"
 
 
@@ -70,9 +72,9 @@ class Client:
 
     def _write(self, path: str, data: bytes) -> None:
         """Set or create a znode. Operations never delete one, so `set` works after a lost race to create it."""
-        if not (
-            self._succeeds(NoNodeError, "set", path, data) or self._succeeds(NodeExistsError, "create", path, data)
-        ):
+        if self._succeeds(NoNodeError, "set", path, data):
+            return
+        if not self._succeeds(NodeExistsError, "create", path, data):
             self._session.ask("set", path, data)
 
     def _compare_and_set(self, path: str, old: Value, data: bytes) -> bool:

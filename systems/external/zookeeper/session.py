@@ -28,14 +28,15 @@ class Session:
         self._sockets = _Sockets(site, site.connect() if strict else None)
         login = f"{site.settings.get('user')}:{site.settings.get('password', '')}"
         self._driver = KazooClient(
-            [each.endpoint for each in ((site,) if strict else site.servers())],
+            [site.endpoint] if strict else [server.endpoint for server in site.servers()],
             handler=self._sockets,
             auth_data={("digest", login)} if "user" in site.settings else None,
             connection_retry={"max_tries": 1} if strict else None,
             logger=logging.Logger("kazoo", logging.CRITICAL),  # Otherwise kazoo prints each broken connection.
         )
         with closed_on_error(self):
-            granted, deadline = self._driver.start_async(), monotonic() + self._timeout
+            granted = self._driver.start_async()
+            deadline = monotonic() + self._timeout
             while not granted.wait(LOOK):
                 if strict and self._sockets.last and self._sockets.last.fileno() < 0:
                     raise ConnectionRefusedError("the server grants no session")
