@@ -20,8 +20,8 @@ _idle: dict[tuple[str, str, int], Any] = {}
 def ask_kept(site: Site, port: int, connect: Callable[[], C], ask: Callable[[C], T]) -> T:
     """Return `query(connection)` on the cached connection to this port, or on a new one if it is missing or broken.
 
-    `query` must have no side effects, because it may be retried. After an error the connection is closed, so that a late
-    response is never read.
+    `query` must have no side effects, because it may be retried. After an error the connection is closed, so that a
+    late response is never read.
     """
     key = site.name, site.address, port
 

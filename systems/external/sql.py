@@ -1,12 +1,75 @@
-"""Runs several statements as one SQL transaction."""
+"""The parts of an SQL client that do not depend on the dialect or the driver."""
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from typing import cast
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any, cast
 
+from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
 from ..database import Refused
+
+
+class SqlClient(ABC):
+    """Executes operations on the tables `registers`, `elements` and `accounts`."""
+
+    _product: str
+    _tables: str
+    """The prefix of the table names."""
+    _select_elements: str
+    _select_two_accounts: str
+    """The query for (number, balance) with which a transfer begins."""
+
+    def _carry_out(self, op: Invocation) -> Value:
+        match op.f, op.input:
+            case "read", None if op.key is None:
+                return tuple(element for (element,) in self._execute(self._select_elements))
+            case "read", None:
+                return self._step("r", op.key, None)
+            case "write", value:
+                self._step("w", op.key, value)
+                return None
+            case "txn", steps:
+                with self._transaction():
+                    return steps_of(steps, self._step)
+            case "cas", (old, new):
+                return self._compare_and_set(row_name(op.key), old, new)
+            case "add", int() as element:
+                self._execute(f"insert into {self._tables}elements values (%s)", element)
+                return None
+            case "read", tuple():
+                rows = self._execute(f"select balance from {self._tables}accounts order by number")
+                return tuple(balance for (balance,) in rows)
+            case "transfer", (int() as source, int() as target, int() as amount):
+                self._transfer(source, target, amount)
+                return None
+            case _:
+                raise Refused(f"{self._product} is not asked to {op.f}")
+
+    def _transfer(self, source: int, target: int, amount: int) -> None:
+        """Read both balances and then write both, as an application would. This relies on isolation or locks."""
+        with self._transaction():
+            balances: dict[int, int] = dict(self._execute(self._select_two_accounts, source, target))
+            if balances[source] < amount:
+                raise Refused("not enough there")
+            update = f"update {self._tables}accounts set balance = %s where number = %s"
+            self._execute(update, balances[source] - amount, source)
+            self._execute(update, balances[target] + amount, target)
+
+    @abstractmethod
+    def _execute(self, statement: str, *arguments: object) -> Iterable[Any]:
+        """Run a statement and return its rows."""
+
+    @abstractmethod
+    def _step(self, f: str, key: Value, value: Value) -> Value:
+        """Run a step. Return the value that was read or written, the rows of a scan, or whether it deleted a row."""
+
+    @abstractmethod
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool: ...
+
+    @abstractmethod
+    def _transaction(self) -> AbstractContextManager[None]: ...
 
 
 @contextmanager
@@ -15,9 +78,9 @@ def transaction(
 ) -> Iterator[None]:
     """Run the block between `begin` and `commit`.
 
-    `ask` sends a statement, `failed` is the driver's exception class, and `words` formats such an exception. Before the
-    commit, a driver error becomes Refused, because the transaction had no effect. If the rollback fails too, the
-    connection is broken: the original error propagates, so that the runner reconnects.
+    `execute` sends a statement, and `describe` formats a `driver_error`. Before the commit, a driver error becomes
+    Refused, because the transaction had no effect. If the rollback fails too, the connection is broken: the original
+    error propagates, so that the runner reconnects.
     """
     try:
         ask(begin)
@@ -38,7 +101,8 @@ def steps_of(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
         if f != "w-if-empty":
             results.append((f, key, step(f, key, value)))
             continue
-        if not [rows for name, _, rows in results if name == "scan"][-1]:
+        scans = [rows for name, _, rows in results if name == "scan"]
+        if not scans[-1]:
             step("w", key, value)
         results.append((f, key, value))
     return tuple(results)

@@ -11,8 +11,8 @@ from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
-from ..sql import row_name, steps_of, transaction
-from .session import Session
+from ..sql import SqlClient, row_name, transaction
+from .session import Rows, Session
 
 DATABASE = "splitbrain"
 NOT_DONE = (1040, 1047, 1049, 1146, 1205, 1213)
@@ -34,13 +34,17 @@ def tables_of(site: Site) -> str:
     return ", ".join(table_prefix(site) + name for name in ("registers", "elements", "accounts"))
 
 
-class Client:
+class Client(SqlClient):
     """A connection to a node. Every operation is a transaction."""
+
+    _product = "Galera"
 
     def __init__(self, site: Site) -> None:
         self._locks = " for update" if site.options.get("transfer", "locking") == "locking" else ""
         self.answered_by = site.name
         self._tables = table_prefix(site)
+        self._select_elements = f"select element from {self._tables}elements"
+        self._select_two_accounts = f"select * from {self._tables}accounts where number in (%s, %s){self._locks}"
         self._session = Session(site, strict=is_strict(site))
         self.close = self._session.close
 
@@ -50,38 +54,16 @@ class Client:
         except pymysql.Error as error:
             raise (Refused if error.args and error.args[0] in NOT_DONE else Unknown)(_words(error)) from None
 
-    def _carry_out(self, op: Invocation) -> Value:
-        ask, tables = self._session.ask, self._tables
-        match op.f, op.input:
-            case "read", None if op.key is None:
-                return tuple(element for (element,) in ask(f"select element from {tables}elements"))
-            case "read", None:
-                return self._step("r", op.key, None)
-            case "write", value:
-                self._step("w", op.key, value)
-                return None
-            case "txn", steps:
-                with self._transaction():
-                    return steps_of(steps, self._step)
-            case "cas", (None, new):
-                insert = f"insert ignore into {tables}registers values (%s, %s)"
-                return self._changes(insert, row_name(op.key), json.dumps(new))
-            case "cas", (old, new):
-                update = f"update {tables}registers set value = %s where name = %s and value = %s"
-                return self._changes(update, json.dumps(new), row_name(op.key), json.dumps(old))
-            case "add", int() as element:
-                ask(f"insert into {tables}elements values (%s)", element)
-                return None
-            case "read", tuple():
-                return tuple(balance for (balance,) in ask(f"select balance from {tables}accounts order by number"))
-            case "transfer", (int() as source, int() as target, int() as amount):
-                self._transfer(source, target, amount)
-                return None
-            case _:
-                raise Refused(f"Galera is not asked to {op.f}")
+    def _execute(self, statement: str, *arguments: object) -> Rows:
+        return self._session.ask(statement, *arguments)
+
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
+        if old is None:
+            return self._changes(f"insert ignore into {self._tables}registers values (%s, %s)", row, json.dumps(new))
+        update = f"update {self._tables}registers set value = %s where name = %s and value = %s"
+        return self._changes(update, json.dumps(new), row, json.dumps(old))
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
-        """Run a step. Returns the value that was read or written, the rows of a scan, or whether it deleted a row."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select name, value from {self._tables}registers where name >= %s and name < %s order by name"
             return tuple((int(name), json.loads(held)) for name, held in self._session.ask(scan, *map(row_name, key)))
@@ -101,17 +83,6 @@ class Client:
         with self._transaction():
             self._session.ask(statement, *arguments)
             return self._session.affected == 1
-
-    def _transfer(self, source: int, target: int, amount: int) -> None:
-        """Read both balances, with locks if `transfer=locking`, and then write both."""
-        ask, accounts = self._session.ask, f"{self._tables}accounts"
-        with self._transaction():
-            rows = ask(f"select * from {accounts} where number in (%s, %s){self._locks}", source, target)
-            balances: dict[int, int] = dict(rows)
-            if balances[source] < amount:
-                raise Refused("not enough there")
-            for account, balance in ((source, balances[source] - amount), (target, balances[target] + amount)):
-                ask(f"update {accounts} set balance = %s where number = %s", balance, account)
 
     def _transaction(self) -> AbstractContextManager[None]:
         return transaction(self._session.ask, pymysql.Error, _words)

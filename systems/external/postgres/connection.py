@@ -11,8 +11,8 @@ from splitbrain.histories.value import to_value
 
 from ...database import Refused, Site, Unknown, closed_on_error
 from ..drivers import is_strict, os_errors, words
-from ..sql import row_name, steps_of, transaction
-from .session import default_session, primary, session
+from ..sql import SqlClient, row_name, transaction
+from .session import Row, default_session, primary, session
 
 ISOLATION = {
     "serializable": "serializable",
@@ -26,12 +26,22 @@ server starting, too many connections, read-only server, and constraint violatio
 """
 
 
-class Client:
+class Client(SqlClient):
     """A connection to the primary. Every operation is a transaction."""
+
+    _product = "PostgreSQL"
 
     def __init__(self, site: Site) -> None:
         self._schema = site.prefix or "public"  # in every statement, because a pooler may lose a search path
-        connection = session(primary(site) if site.others else site) if is_strict(site) else default_session(site)
+        self._tables = f"{self._schema}."
+        self._select_elements = f"select element from {self._tables}elements order by element"
+        self._select_two_accounts = f"select number, balance from {self._tables}accounts where number in (%s, %s)"
+
+        if is_strict(site):
+            server = primary(site) if site.others else site
+            connection = session(server)
+        else:
+            connection = default_session(site)
         self.answered_by = connection.info.host, connection.info.port
         self.close = connection.close
         self._ask = connection.cursor().execute
@@ -46,38 +56,17 @@ class Client:
         except psycopg.Error as error:
             raise (Refused if (error.sqlstate or "").startswith(NOT_DONE) else Unknown)(_words(error)) from None
 
-    def _carry_out(self, op: Invocation) -> Value:
-        ask, schema = self._ask, self._schema
-        match op.f, op.input:
-            case "read", None if op.key is None:
-                return tuple(element for (element,) in ask(f"select element from {schema}.elements order by element"))
-            case "read", None:
-                return self._step("r", op.key, None)
-            case "write", value:
-                self._step("w", op.key, value)
-                return None
-            case "txn", steps:
-                with self._transaction():
-                    return steps_of(steps, self._step)
-            case "cas", (None, new):
-                insert = f"insert into {schema}.registers values (%s, %s) on conflict (key) do nothing"
-                return ask(insert, (row_name(op.key), json.dumps(new))).rowcount == 1
-            case "cas", (old, new):
-                update = f"update {schema}.registers set value = %s where key = %s and value = %s"
-                return ask(update, (json.dumps(new), row_name(op.key), json.dumps(old))).rowcount == 1
-            case "add", int() as element:
-                ask(f"insert into {schema}.elements values (%s)", (element,))
-                return None
-            case "read", tuple():
-                return tuple(balance for (balance,) in ask(f"select balance from {schema}.accounts order by number"))
-            case "transfer", (int() as source, int() as target, int() as amount):
-                self._transfer(source, target, amount)
-                return None
-            case _:
-                raise Refused(f"PostgreSQL is not asked to {op.f}")
+    def _execute(self, statement: str, *arguments: object) -> "psycopg.Cursor[Row]":
+        return self._ask(statement, arguments or None)
+
+    def _compare_and_set(self, row: str, old: Value, new: Value) -> bool:
+        if old is None:
+            insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do nothing"
+            return self._execute(insert, row, json.dumps(new)).rowcount == 1
+        update = f"update {self._schema}.registers set value = %s where key = %s and value = %s"
+        return self._execute(update, json.dumps(new), row, json.dumps(old)).rowcount == 1
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
-        """Run a step. Returns the value that was read or written, the rows of a scan, or whether it deleted a row."""
         if f == "scan" and isinstance(key, tuple):
             scan = f"select key, value from {self._schema}.registers where key >= %s and key < %s order by key"
             return tuple((int(name), json.loads(held)) for name, held in self._ask(scan, [*map(row_name, key)]))
@@ -90,17 +79,6 @@ class Client:
         insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do update set value = {new}"
         self._ask(insert, (row_name(key), json.dumps([value] if f == "append" else value)))
         return value
-
-    def _transfer(self, source: int, target: int, amount: int) -> None:
-        """Read both balances and then write both, as an application would. This relies on transaction isolation."""
-        accounts = f"{self._schema}.accounts"
-        with self._transaction():
-            rows = self._ask(f"select number, balance from {accounts} where number in (%s, %s)", (source, target))
-            balances: dict[int, int] = dict(rows.fetchall())
-            if balances[source] < amount:
-                raise Refused("not enough there")
-            for account, balance in ((source, balances[source] - amount), (target, balances[target] + amount)):
-                self._ask(f"update {accounts} set balance = %s where number = %s", (balance, account))
 
     def _transaction(self) -> AbstractContextManager[None]:
         return transaction(self._ask, psycopg.Error, _words, self._begin)
