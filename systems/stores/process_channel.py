@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from subprocess import PIPE, Popen, TimeoutExpired
 from typing import Final
 
-from splitbrain.errors import ContractError
+from splitbrain.errors import ContractError, UsageError
 
 from ..database import ClientExited, Unknown
 from .channels import CHUNK, RESPONSE_SHARE, ProtocolChannel
@@ -131,7 +131,7 @@ class _Program:
     def _require_no_response(self) -> None:
         """A surplus response would be mistaken for that of the next request, and could cause a false violation."""
         if self._responses:
-            raise ContractError(
+            raise UsageError(
                 f"Process(): the client printed the extra response {quoted(self._responses[0])}: print "
                 f"{self._marker} once per request, or pass a `marker` that its other output never contains"
             )

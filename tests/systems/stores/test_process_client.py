@@ -69,7 +69,7 @@ def test_a_timeout_replaces_the_program() -> None:
 
 
 def test_an_extra_response_stops_the_run(start: Start) -> None:
-    with pytest.raises(ContractError, match="extra response '2'"):
+    with pytest.raises(UsageError, match="extra response '2'"):
         start(r"printf '@response 1\n@response 2\n'")("read")
 
 
