@@ -2,39 +2,39 @@
 
 from dataclasses import replace
 
-from .database import Database, Group, Site
+from .database import Adapter, Group, Site
 
 
-def group_of(database: Database, site: Site) -> Group:
+def group_of(database: Adapter, site: Site) -> Group:
     """Return the server's group, or a default group if none is declared."""
     return database.groups.get(site.group, Group())
 
 
-def adapter_of(database: Database, site: Site) -> tuple[Database, Site]:
+def adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
     """Return the adapter that starts and monitors the server, and its site. A group's adapter sees only its group."""
     group_adapter = group_of(database, site).database
-    if not isinstance(group_adapter, Database):
+    if not isinstance(group_adapter, Adapter):
         return database, site
     return group_adapter, replace(site, addresses={each.name: each.address for each in site.servers(site.group)})
 
 
-def clients_adapter_of(database: Database, site: Site) -> tuple[Database, Site]:
+def clients_adapter_of(database: Adapter, site: Site) -> tuple[Adapter, Site]:
     """Return the adapter and site for clients: the system's if it implements `connect`, otherwise the server's."""
     return (database, site) if defines(database, "connect") else adapter_of(database, site)
 
 
-def defines(database: Database, method: str) -> bool:
-    """Whether the adapter overrides this method of `Database`."""
-    return getattr(type(database), method) is not getattr(Database, method)
+def defines(database: Adapter, method: str) -> bool:
+    """Whether the adapter overrides this method of `Adapter`."""
+    return getattr(type(database), method) is not getattr(Adapter, method)
 
 
-def tells_roles(database: Database) -> bool:
+def tells_roles(database: Adapter) -> bool:
     """Return whether the adapter, or any group's adapter, implements `role`."""
     group_adapters = (group.database for group in database.groups.values())
-    return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Database))
+    return any(defines(each, "role") for each in (database, *group_adapters) if isinstance(each, Adapter))
 
 
-def is_application(database: Database, failover: object) -> bool:
+def is_application(database: Adapter, failover: object) -> bool:
     """Return whether the system consists of services, rather than of replicas that fail over.
 
     All groups must have fixed sizes. In addition, the adapter must either define `checks`, or have several groups

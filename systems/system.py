@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import length_of
 
 from .cluster import RunningCluster
-from .database import Database
+from .database import Adapter
 from .node import ClientNode, Context, Message, Node
 
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
@@ -391,13 +391,13 @@ class System:
     servers: int = 3
     monitors: tuple[Monitor, ...] = ()
     bugs: Mapping[str, Bug] = field(default_factory=dict)
-    database: Database | None = None
+    database: Adapter | None = None
     program: str = ""
     options: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     defaults: Mapping[str, int] = field(default_factory=dict)
     processes: "System | None" = None
     isolation: str | Mapping[str, str] = "strict-serializable"
-    adapters: Mapping[str, Database] = field(default_factory=dict)
+    adapters: Mapping[str, Adapter] = field(default_factory=dict)
     cluster: RunningCluster | None = None
     own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
     world: str | None = None

@@ -10,7 +10,7 @@ from splitbrain.support.installation import install_command
 from splitbrain.support.loading import resolve
 
 if TYPE_CHECKING:
-    from ..database import Database
+    from ..database import Adapter
 
 
 class Entry(NamedTuple):
@@ -93,13 +93,13 @@ OLDEST_DRIVERS: Final[Mapping[str, tuple[str, str]]] = {
 """Each database's driver package, and the oldest version whose retry and error behavior the adapter supports."""
 
 
-def adapter_named(name: str) -> "Database":
+def adapter_named(name: str) -> "Adapter":
     """Return a bundled database's adapter. Raise UsageError if the name is unknown or the driver is missing."""
     if name not in DATABASES:
         raise UsageError(f"Group(database={name!r}): no such database is bundled: choose from {', '.join(DATABASES)}")
     if missing := missing_driver(name):
         raise UsageError(f"{name} {missing}")
-    adapter: Database = resolve(DATABASES[name].system).database
+    adapter: Adapter = resolve(DATABASES[name].system).database
     return adapter
 
 

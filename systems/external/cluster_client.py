@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from ..cluster import Risk
-from ..database import Connection, Database, Site
+from ..database import Adapter, Connection, Site
 from ..system import System
 from .declare import writable
 
@@ -60,7 +60,7 @@ class ClusterClient:
     removes = True
 
     @property
-    def database(self) -> Database:
+    def database(self) -> Adapter:
         assert self.system.database is not None
         return self.system.database
 

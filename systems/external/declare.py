@@ -9,7 +9,7 @@ from types import MappingProxyType
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration, seconds_of
 
-from ..database import SERVER, Check, Database, Group, Site, changes_members
+from ..database import SERVER, Adapter, Check, Group, Site, changes_members
 from ..groups import defines, is_application
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
@@ -27,7 +27,7 @@ MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, powe
 def external(
     name: str,
     summary: str,
-    database: Database,
+    database: Adapter,
     *,
     note: str = "",
     workloads: Sequence[str | NamedWorkload],
@@ -123,9 +123,9 @@ def server_name(group: str, number: int) -> str:
     return f"{prefix}{separator}{number}"
 
 
-def _require_sense(database: Database) -> None:
+def _require_sense(database: Adapter) -> None:
     argument: object = database
-    if not isinstance(argument, Database):
+    if not isinstance(argument, Adapter):
         raise UsageError(f"external() got {argument!r:.80}: pass an instance of a splitbrain.Adapter subclass")
     class_name = type(database).__name__
     _require_exception_classes(f"{class_name}.refused", database.refused)
@@ -143,7 +143,7 @@ def _is_exception_class(value: object) -> bool:
     return isinstance(value, type) and issubclass(value, Exception)
 
 
-def _require_groups(subject: str, adapter: Database) -> None:
+def _require_groups(subject: str, adapter: Adapter) -> None:
     groups: object = adapter.groups
     if not isinstance(groups, Mapping) or not all(isinstance(group, Group) for group in groups.values()):
         raise UsageError(f"{subject} is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}")
@@ -169,7 +169,7 @@ def _require_settings(subject: str, group: Group) -> None:
         raise UsageError(f'{subject} has restart={group.restart!r}: use "no", "always" or "on-failure"')
     if isinstance(group.hosts, str) or not all(re.fullmatch(r"[\w.-]+", str(each)) for each in group.hosts):
         raise UsageError(f'{subject} has hosts={group.hosts!r:.80}: use a tuple of host names, as in ("web-api",)')
-    if group.database is not None and not isinstance(group.database, Database):
+    if group.database is not None and not isinstance(group.database, Adapter):
         raise UsageError(f'{subject} has database={group.database!r:.80}: use a name such as "redis", or an adapter')
     if group.database is not None and group.database.groups:
         raise UsageError(f"{subject} is a database with its own groups, which is not supported: declare them here")

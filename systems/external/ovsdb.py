@@ -11,7 +11,7 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ..database import Connection, Database, Program, Refused, Site, Unknown
+from ..database import Adapter, Connection, Program, Refused, Site, Unknown
 from .declare import external, unequal
 
 CLIENTS = 6640
@@ -36,7 +36,7 @@ TICK = {"op": "insert", "table": "tick", "row": {"number": 1}}
 CLEAR = {"op": "delete", "table": "tick", "where": []}
 
 
-class Ovsdb(Database):
+class Ovsdb(Adapter):
     """The adapter for a clustered database. Each server serves reads from its local state."""
 
     ports = (CLIENTS, PEERS)

@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.support.units import SECOND
 
-from ..database import SERVER, Connection, Database, Group, Program, Site
+from ..database import SERVER, Adapter, Connection, Group, Program, Site
 from .commands import unprivileged
 from .declare import external
 from .drivers import DRIVER
@@ -25,7 +25,7 @@ which leave no room for a shorter lease.
 """
 
 
-class Patroni(Database):
+class Patroni(Adapter):
     """The adapter for a cluster in which each server runs PostgreSQL, Patroni and an etcd member."""
 
     ports = (PORT, REST, *Etcd.ports)

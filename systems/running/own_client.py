@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ..database import Connection, Database, Refused, Site, end
+from ..database import Adapter, Connection, Refused, Site, end
 from ..external.cluster_client import ClusterClient, Status, Statuses
 from ..external.declare import external
 
@@ -19,7 +19,7 @@ from ..external.declare import external
 class OwnClient(ClusterClient):
     """The class at `module:Class`. It has `connect(site)`, and may have `role(site)` and `remove(site)`.
 
-    `set_up` and `differences` of a `Database` are not called, because they were written for servers without other data.
+    `set_up` and `differences` of a `Adapter` are not called, because they were written for servers without other data.
     """
 
     data = "keys {prefix}_*"
@@ -36,7 +36,7 @@ class OwnClient(ClusterClient):
             raise UsageError(f"client {name} has no method connect(site): see docs/reference/clusters.md")
         self.removes = hasattr(self._own, "remove")
         self._made_from = name, directory
-        database = Database()
+        database = Adapter()
         for declared in ("refused", "unknown", "shares_memory"):
             setattr(database, declared, getattr(self._own, declared, getattr(database, declared)))
         self.system = external(name, name, database, workloads=("register",))

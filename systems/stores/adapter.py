@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeAlias, TypeGuard
 
-from ..database import Database, Site
+from ..database import Adapter, Site
 from ..groups import group_of
 from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
 from .client import StoreClient
@@ -24,7 +24,7 @@ CommandLine: TypeAlias = str | Callable[[Site], str | Sequence[object]]
 
 
 @dataclass(eq=False, kw_only=True)
-class StoreAdapter(Database):
+class StoreAdapter(Adapter):
     """See `store` for the fields. `command` has an entry for each group, and `kinds` are the client's requests."""
 
     command: Mapping[str, CommandLine]
@@ -119,22 +119,22 @@ class StoreAdapterWithRoles(StoreAdapter):
             return "leader" if channel.call("status", Arguments()) else "follower"
 
 
-def needs_tcp(database: Database) -> bool:
+def needs_tcp(database: Adapter) -> bool:
     """Whether the adapter's clients are known to connect over TCP."""
     return isinstance(database, StoreAdapter) and isinstance(database.client, TcpProtocol)
 
 
-def has_process_client(database: Database) -> bool:
+def has_process_client(database: Adapter) -> bool:
     """Whether a store is tested through its client library, which chooses the servers itself."""
     return isinstance(database, StoreAdapter) and isinstance(database.client, Process)
 
 
-def may_contact_any_server(database: Database) -> bool:
+def may_contact_any_server(database: Adapter) -> bool:
     """Whether a store's requests are sent by the user's class or program, so that `answered_by` is only a guess."""
     return isinstance(database, StoreAdapter) and not isinstance(database.client, TcpProtocol)
 
 
-def is_sans_io(database: Database) -> TypeGuard[StoreAdapter]:
+def is_sans_io(database: Adapter) -> TypeGuard[StoreAdapter]:
     """Whether the adapter reaches servers only through `site.dial`, and uses no clock, process or thread."""
     if not isinstance(database, StoreAdapter) or any(group.database for group in database.groups.values()):
         return False

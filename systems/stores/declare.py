@@ -9,7 +9,7 @@ from typing import Final
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
-from ..database import SERVER, Database, Group, Program, Site
+from ..database import SERVER, Adapter, Group, Program, Site
 from ..external.declare import MINORITY, deploy, external
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
@@ -120,7 +120,7 @@ def store(
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
-    adapter.starts_within = starts_within or Database.starts_within
+    adapter.starts_within = starts_within or Adapter.starts_within
     system = external(
         name or source.stem,
         "a key-value store",

@@ -5,14 +5,14 @@ from contextlib import ExitStack, closing
 from types import MappingProxyType
 from typing import Any
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from ..kept_connections import ask_kept
 from .connection import CLIENTS, Gateway
 
 PEERS = 2380
 
 
-class Etcd(Database):
+class Etcd(Adapter):
     """The adapter for an etcd cluster."""
 
     ports = (CLIENTS, PEERS)

@@ -3,7 +3,7 @@
 import shutil
 from collections.abc import Sequence
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from ..commands import run, unprivileged
 from ..declare import unequal
 from .connection import DATABASE, Client, table_prefix, tables_of
@@ -31,7 +31,7 @@ killed node does not know its position, and might assume that it is up to date.
 """
 
 
-class Galera(Database):
+class Galera(Adapter):
     """The adapter for a Galera cluster."""
 
     ports = (PORT, GROUP)

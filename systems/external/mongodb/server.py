@@ -10,7 +10,7 @@ from pymongo.errors import PyMongoError
 
 from splitbrain.support.units import SECOND
 
-from ...database import Connection, Database, Program, Refused, Site
+from ...database import Adapter, Connection, Program, Refused, Site
 from ..declare import unequal
 from ..drivers import EARLIER
 from .connection import Client
@@ -22,7 +22,7 @@ ROLLBACK_LIMITS: Final = {"any": 2**31 - 1, "day": 86_400}
 """How many seconds of writes a member may roll back. With MongoDB's default of a day, a time skip may abort it."""
 
 
-class MongoDB(Database):
+class MongoDB(Adapter):
     """The adapter for a MongoDB replica set in which every member votes."""
 
     ports = (PORT,)

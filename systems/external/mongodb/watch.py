@@ -7,7 +7,7 @@ from bson import Timestamp
 
 from splitbrain.histories.operation import Value
 
-from ...database import Connection, Database, Refused, Site
+from ...database import Adapter, Connection, Refused, Site
 from ..watches.watcher import Change, Watcher
 from .connection import Client
 from .server import MongoDB
@@ -19,8 +19,8 @@ PER_SECOND: Final = 1_000_000
 class WatchedMongoDB(MongoDB):
     """Disables membership changes, because a new member has only the end of the oplog and lacks earlier changes."""
 
-    add_member = Database.add_member
-    remove_member = Database.remove_member
+    add_member = Adapter.add_member
+    remove_member = Adapter.remove_member
 
     def connect(self, site: Site) -> Connection:
         return _Follower(Client(site))

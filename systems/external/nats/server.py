@@ -8,7 +8,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any, Final
 
-from ...database import Connection, Database, Program, Site, Unknown
+from ...database import Adapter, Connection, Program, Site, Unknown
 from ..declare import unequal
 from ..drivers import is_strict
 from ..kept_connections import ask_kept
@@ -18,7 +18,7 @@ CREATION: Final = 5.0
 """Seconds to wait for stream creation. A new cluster may silently drop the request; `set_up` is then retried."""
 
 
-class Nats(Database):
+class Nats(Adapter):
     """The adapter for a NATS cluster with JetStream."""
 
     ports = (CLIENTS, MONITOR, PEERS)

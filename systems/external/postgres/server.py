@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from splitbrain.errors import UsageError
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from ..commands import run, unprivileged
 from .connection import Client
 from .session import PORT, USER, follows, query
@@ -32,7 +32,7 @@ def program(name: str) -> Program:
     return Program(install=INSTALL, places=(*(f"{folder}/{name}" for folder in PLACES), wheel))
 
 
-class Postgres(Database):
+class Postgres(Adapter):
     """The adapter for a single PostgreSQL server."""
 
     ports = (PORT,)

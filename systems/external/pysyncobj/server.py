@@ -9,12 +9,12 @@ from types import MappingProxyType
 from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from ..declare import unequal
 from .connection import CLIENTS, PEERS, Client, ask_once
 
 
-class PySyncObj(Database):
+class PySyncObj(Adapter):
     """The adapter for a PySyncObj cluster. Without a journal, a killed server loses its state."""
 
     programs: Mapping[str, Program] = MappingProxyType({})

@@ -5,7 +5,7 @@ from contextlib import closing
 
 from splitbrain.errors import UsageError
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from .channel import BEAT, Channel, Closed
 from .connection import PORT, QUEUE, Client
 
@@ -14,7 +14,7 @@ ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limi
 MISSING = 404
 
 
-class RabbitMQ(Database):
+class RabbitMQ(Adapter):
     """The adapter for a RabbitMQ cluster."""
 
     ports = (PORT,)

@@ -8,7 +8,7 @@ from typing import Any
 
 from redis import RedisError
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from ..drivers import os_errors
 from ..kept_connections import ask_kept
 from .connection import ELEMENTS, NAME, PORT, SENTINEL, Client, majority
@@ -43,7 +43,7 @@ sentinel parallel-syncs {name} 1
 """
 
 
-class Redis(Database):
+class Redis(Adapter):
     """The adapter for Redis with Sentinel. The first server is the initial primary."""
 
     ports = (PORT, SENTINEL)

@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.support.units import SECOND
 
-from ...database import Connection, Database, Site
+from ...database import Adapter, Connection, Site
 from ..redis.connection import PORT
 from ..redis.link import link
 from ..redis.server import Redis
@@ -33,7 +33,7 @@ cluster-allow-replica-migration no
 """
 
 
-class RedisCluster(Database):
+class RedisCluster(Adapter):
     """The first three servers start as primaries. The others become their replicas, in round-robin order."""
 
     ports = (PORT, BUS)

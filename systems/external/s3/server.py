@@ -7,7 +7,7 @@ from typing import Final
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from ...database import Connection, Database, Group, Program, Site
+from ...database import Adapter, Connection, Group, Program, Site
 from .connection import Client
 from .link import LOCAL, PORT, bucket, link
 
@@ -16,7 +16,7 @@ VOLUME: Final = 8080
 FILER: Final = 8888
 
 
-class SeaweedFS(Database):
+class SeaweedFS(Adapter):
     """A master, two volume servers that each hold all data, and gateways.
 
     A filer stores the object metadata. It runs in the first gateway, or with `filers=own` in every gateway.

@@ -10,7 +10,7 @@ from typing import Final, Protocol, TypeAlias
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ...database import Database, Refused, Unknown
+from ...database import Adapter, Refused, Unknown
 from ...system import System
 
 WAIT: Final = 0.2
@@ -36,7 +36,7 @@ class Feed(Protocol):
         """Close the connection, even while another thread reads from it."""
 
 
-def with_watches(system: System, adapter: Database) -> System:
+def with_watches(system: System, adapter: Adapter) -> System:
     """Add the `watch` workload to a system. Existing clusters never run it, because compaction discards data."""
     return replace(system, workloads=(*system.workloads, "watch"), adapters={"watch": adapter})
 

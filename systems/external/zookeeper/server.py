@@ -7,7 +7,7 @@ from types import MappingProxyType
 
 from kazoo.exceptions import KazooException, NodeExistsError
 
-from ...database import Connection, Database, Program, Site
+from ...database import Adapter, Connection, Program, Site
 from .connection import ELECTION, ELEMENTS, PEERS, PORT, REGISTERS, Client, root_of
 from .session import Session
 
@@ -25,7 +25,7 @@ admin.enableServer=false
 """
 
 
-class ZooKeeper(Database):
+class ZooKeeper(Adapter):
     """The adapter for a ZooKeeper ensemble."""
 
     ports = (PORT, PEERS, ELECTION)

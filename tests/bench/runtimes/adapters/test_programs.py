@@ -86,5 +86,5 @@ def test_what_is_missing_is_named() -> None:
 
 @pytest.mark.parametrize("programs", [{"sh": "apt install dash"}, (Program(install="it"),), 7])
 def test_what_names_no_program_is_refused(programs: Any) -> None:
-    with pytest.raises(ContractError, match=r"Database\.programs is .*: expected names, such as \('redis-server',\)"):
+    with pytest.raises(ContractError, match=r"Adapter\.programs is .*: expected names, such as \('redis-server',\)"):
         programs_of(database(programs))
