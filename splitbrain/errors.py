@@ -31,7 +31,9 @@ class HistoryError(SplitbrainError):
         self.reason = reason = _one_line(reason)
         self.path = path
         self.line = line
-        where = "" if path is None else f"{path}: " if line is None else f"{path}:{line}: "
+        where = ""
+        if path is not None:
+            where = f"{path}: " if line is None else f"{path}:{line}: "
         super().__init__(where + reason)
 
 

@@ -94,7 +94,9 @@ def run_campaign(settings: CampaignSettings, console: CampaignConsole) -> Campai
         require_runnable(settings.plan.tests)
     resumed, failure_db = _load_history(settings, console)
     metadata = _metadata(settings, resumed, failure_db)
-    plan, runs_dir, keep = metadata.plan, settings.runs_dir, settings.examples_per_group
+    plan = metadata.plan
+    runs_dir = settings.runs_dir
+    keep = settings.examples_per_group
 
     early = EarlyVerdicts()
     bundler = Bundler(plan.tests, settings.limits, console.note) if settings.keep_bundle else None
@@ -208,9 +210,9 @@ def _update_bundle(runs_dir: Path, bundler: Bundler, inputs: dict[str, str], con
 def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:
     """Return the newest saved run, preferring failures, and then groups that are not listed as known."""
     saved = [
-        ((group.failed, not group.known, row.at, row.number), path)
-        for group in tally.groups.values()
-        for row in group.examples
+        ((bucket.failed, not bucket.known, row.at, row.number), path)
+        for bucket in tally.groups.values()
+        for row in bucket.examples
         if (path := stored_at(directory, plan, row)).is_dir()
     ]
     return max(saved)[1] if saved else None

@@ -112,21 +112,23 @@ class Search:
         """Estimate from the seeds so far whether workers would save more than their startup time."""
         if self._series.seeds is None:
             return self._processes > 1
-        done, left = self._series.count, self._series.seeds - self._series.count
+        done = self._series.count
+        left = self._series.seeds - self._series.count
         if min(self._processes, left) < 2:
             return False
         seconds_per_seed = (processor_time() - self._began - LOADING) / done
         saved_seeds = left - left / min(self._processes, left)
         return saved_seeds * seconds_per_seed > LOADING
 
-    def _in_workers(self, left: Iterator[Job]) -> None:
-        test, series = self._first.test, self._series
+    def _in_workers(self, jobs: Iterator[Job]) -> None:
+        test = self._first.test
+        series = self._series
         self._progress(Progress("running", 0, 0))
         is_bundled = test.system in SYSTEMS and ":" not in test.workload  # Other code may have threads or connections.
         earlier_runs = set((series.runs / self._campaign).glob("*"))
         unpassed: list[ResultRow] = []
 
-        def tell(row: ResultRow) -> None:
+        def on_result(row: ResultRow) -> None:
             had_failure = series.failure is not None
             if not row.passed:
                 unpassed.append(row)
@@ -137,16 +139,15 @@ class Search:
                 pool.interrupt()  # Only later seeds still run.
 
         try:
-            with Pool(
-                self._processes, forking=self._progress.silent if is_bundled else None, early=self._early
-            ) as pool:
+            forking = self._progress.silent if is_bundled else None
+            with Pool(self._processes, forking=forking, early=self._early) as pool:
                 try:
                     with INTERRUPTS.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
                         search = self._search  # A series reports its first failing seed, so no seed may overtake.
-                        work_off(left, pool, tell, self._goes_on, search.planned, search.is_ready, look_ahead=0)
+                        work_off(jobs, pool, on_result, self._goes_on, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()
-                    work_off((), pool, tell, self._goes_on)
+                    work_off((), pool, on_result, self._goes_on)
         finally:
             self._remove_surplus(unpassed, earlier_runs)
 
@@ -158,7 +159,8 @@ class Search:
         failure = self._series.failure
         surplus = (row for row in rows if failure is not None and row.number > failure.number)
         with INTERRUPTS.held():
-            for directory in {each for row in surplus for each in self._directories_of(row)} - earlier_runs:
+            directories = {directory for row in surplus for directory in self._directories_of(row)}
+            for directory in directories - earlier_runs:
                 rmtree(directory, ignore_errors=True)
 
     def _directories_of(self, row: ResultRow) -> list[Path]:
@@ -166,16 +168,20 @@ class Search:
         if row.directory:
             return [Path(row.directory)]
         test = row.as_run(replace(ending_early(self._first.test), seed=row.seed))
-        wanted = run_path(self._series.runs, self._campaign, test)
-        return list(wanted.parent.glob(f"{wanted.name}*"))
+        requested_dir = run_path(self._series.runs, self._campaign, test)
+        return list(requested_dir.parent.glob(f"{requested_dir.name}*"))
 
     def _show_early(self, row: ResultRow) -> None:
         """Report a failure of external servers immediately, because its reruns can take minutes."""
         if runtime_kind_for(self._first.test).costly:
             with INTERRUPTS.held(), self._progress.silent():
                 self._series.foretell(row)
-            blame = f"locate the failure (at most {LOCALIZATION_SECONDS:g} s of CPU time) and " if row.plan else ""
-            self._progress(Progress(f"rerunning seed {row.seed} to {blame}record its trace", 0, 0, KEEPS_FAILURE))
+            localization = (
+                f"locate the failure (at most {LOCALIZATION_SECONDS:g} s of CPU time) and " if row.plan else ""
+            )
+            self._progress(
+                Progress(f"rerunning seed {row.seed} to {localization}record its trace", 0, 0, KEEPS_FAILURE)
+            )
 
     def _tell(self, row: ResultRow) -> None:
         with INTERRUPTS.held(), self._progress.silent():
@@ -186,7 +192,8 @@ class Search:
     def _goes_on(self) -> bool:
         """Update the progress label, and return whether another seed may start. Raises a deferred KeyboardInterrupt."""
         INTERRUPTS.hear()
-        test, series = self._first.test, self._series
+        test = self._first.test
+        series = self._series
         name = series.tally.name_of(test.system)
         position = f"{series.count + 1} of {series.seeds}" if series.seeds else f"run {series.count + 1}"
         self._progress.label = f"{name}, seed {test.seed + series.count} ({position})"

@@ -1,6 +1,7 @@
 """One session of a campaign run: rerun earlier failures, run the planned tests, and save new examples.
 
-Each `--resume` starts another session of the same campaign run.
+Each `--resume` starts another session of the same campaign run. Planned jobs are numbered from 0, and reruns have
+negative numbers. An *example* is one of the simplest runs with a failure signature.
 """
 
 import time
@@ -36,14 +37,16 @@ from .output import terminal
 from .tracking.campaign_run import CampaignRun
 from .tracking.reruns import RepeatJobs
 
-LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
-"""Seconds between progress reports: on a terminal, and the initial and maximum intervals for other output."""
+LIVE_EVERY: Final = 0.2
+PLAIN_EVERY: Final = 60.0
+SELDOM: Final = 600.0
+"""When the output is not a terminal, the interval between progress reports doubles up to this maximum."""
 FOR_OTHER_SEEDS: Final = 0.25
 """The fraction of the remaining time for rerunning examples with other seeds, both before and after the tests."""
 
 
 class Screen(Protocol):
-    """The terminal. `say` sets the progress line, which the other methods clear."""
+    """The terminal. `set_progress` sets the progress line, which the other methods clear."""
 
     @property
     def in_place(self) -> bool: ...
@@ -55,11 +58,11 @@ class Screen(Protocol):
 
 
 class CampaignSession:
-    """Runs, stores and reports a campaign's jobs. `night` must already have counted the stored results."""
+    """Runs, stores and reports a campaign's jobs. `campaign_run` must already have counted the stored results."""
 
     def __init__(
         self,
-        night: CampaignRun,
+        campaign_run: CampaignRun,
         store: Store,
         keeping: ExampleSaver,
         search: SearchJobs,
@@ -67,21 +70,24 @@ class CampaignSession:
         early: EarlyVerdicts,
         screen: Screen,
     ) -> None:
-        self._night = night
+        self._campaign_run = campaign_run
         self._early = early
         early.show = self._show_early
         self._foretold: set[tuple[str, Origin | None, bool]] = set()
-        self._plan = night.plan
+        """The (system, origin, is certain) of each failure that was printed before it was counted."""
+        self._plan = campaign_run.plan
         self._store = store
-        self._tally = tally = night.tally
-        self._repeats = RepeatJobs(night)
+        self._tally = tally = campaign_run.tally
+        self._repeats = RepeatJobs(campaign_run)
         self._done = set[int]()
         self.inputs: dict[str, str] = {}
-        for row in read_rows(night.directory):
+        for row in read_rows(campaign_run.directory):
             self.inputs |= row.inputs or {}
             search.tell(row)
             self._done.add(row.number)
+
         self._shrinking: dict[int, str] = {}
+        """The reason why each example was not fully shrunk, by job number."""
         self._max_failures = max_failures
         self._keeping = keeping
         self._search = search
@@ -97,15 +103,16 @@ class CampaignSession:
     def beginning(self, where: str) -> str:
         """Return the line that announces the campaign plan."""
         done = len(self._done)
-        size, tests = self._plan.size, len(self._plan.tests)
+        size = self._plan.size
+        tests = len(self._plan.tests)
         extent = (
-            f"{size:,} run{'s' * (size != 1)}"
+            f"{size:,} run{'' if size == 1 else 's'}"
             if size is not None
             else f"seeds from {self._plan.tests[0].test.seed} for {terminal.length(self._plan.seconds or 0)}"
         )
         resumed = f", {done:,} already done" if done else ""
         configurations = f", {tests} configurations" if tests > 1 else ""
-        return f"campaign {self._night.about.name}: {extent}{resumed}{configurations}, {where}"
+        return f"campaign {self._campaign_run.about.name}: {extent}{resumed}{configurations}, {where}"
 
     def run(self, executor: Executor) -> bool:
         """Run the remaining jobs, and save examples. Return True after Ctrl-C or a lost cluster.
@@ -116,14 +123,15 @@ class CampaignSession:
             with INTERRUPTS.held():  # Defer Ctrl-C to the polling callbacks, so that every stored row is also counted.
                 self._repeat(executor, self._repeats.examples, None)
                 self._repeat(executor, self._repeats.other_seeds, self._left())
-                jobs, search = map(self._placed, self._plan.left(self._done)), self._search
+                jobs = map(self._placed, self._plan.left(self._done))
+                search = self._search
                 work_off(jobs, executor, self._tell, self._more, search.planned, search.is_ready)
                 search.save()
                 self._tests_ended = self.seconds
                 if self._keeping.examples:
                     self._repeat(executor, self._repeats.measurements, self._left())
                     self._keep_examples(executor)
-                rmtree(self._night.directory / HELD, ignore_errors=True)
+                rmtree(self._campaign_run.directory / HELD, ignore_errors=True)
         except KeyboardInterrupt:
             self._count_unfinished()
             return True
@@ -151,17 +159,20 @@ class CampaignSession:
         """Choose the job's storage. A real-time run cannot be reproduced, so it is saved as it runs."""
         if not job.alone:
             is_held = runtime_kind_for(job.test).costly and job.number >= 0
-            return replace(job, held_in=str(held_place(self._night.directory, job.number))) if is_held else job
-        directory = run_path(self._night.directory.parent, self._night.directory.name, job.test)
+            return replace(job, held_in=str(held_place(self._campaign_run.directory, job.number))) if is_held else job
+        directory = run_path(self._campaign_run.directory.parent, self._campaign_run.directory.name, job.test)
         return replace(job, directory=str(directory))
 
     def _repeat(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
-        """Run rounds of reruns until one is empty, or `FOR_OTHER_SEEDS` of the `left` seconds are used."""
-        end, before = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left, len(self._night.repeats)
+        """Run rounds of reruns until one is empty, or `RERUN_TIME_FRACTION` of the `left` seconds are used."""
+        end = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left
+        before = len(self._campaign_run.repeats)
         planned = 0
 
         def progress() -> str:
-            return terminal.repeating_progress(len(self._night.repeats) - before, planned, self.seconds, self._left())
+            return terminal.repeating_progress(
+                len(self._campaign_run.repeats) - before, planned, self.seconds, self._left()
+            )
 
         def has_time() -> bool:
             INTERRUPTS.hear()
@@ -169,7 +180,7 @@ class CampaignSession:
             return self.seconds < end
 
         while has_time() and (jobs := next_round()):
-            planned = len(self._night.repeats) - before + len(jobs)
+            planned = len(self._campaign_run.repeats) - before + len(jobs)
             work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
 
     def _show_early(self, row: ResultRow) -> None:
@@ -192,11 +203,11 @@ class CampaignSession:
                     self._tell(row)
 
     def _tell_repeat(self, row: ResultRow) -> None:
-        repeat = self._repeats.repeat(row)
-        self._count_repeat(repeat)
+        rerun = self._repeats.repeat(row)
+        self._count_repeat(rerun)
         self._count_others(row.others or ())
-        if repeat.repeats == "measure":
-            self._beside_example(int(repeat.of), [repeat])
+        if rerun.repeats == "measure":
+            self._beside_example(int(rerun.of), [rerun])
 
     def _tell(self, row: ResultRow) -> None:
         self._done.add(row.number)
@@ -205,19 +216,20 @@ class CampaignSession:
         self.inputs |= new_inputs
         row = replace(row, inputs=new_inputs or UNSET)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
-        if not any(row.number == each.number for group in self._tally.groups.values() for each in group.examples):
-            rmtree(held_place(self._night.directory, row.number), ignore_errors=True)
+        examples = (example.number for bucket in self._tally.groups.values() for example in bucket.examples)
+        if row.number not in examples:
+            rmtree(held_place(self._campaign_run.directory, row.number), ignore_errors=True)
         self._count_others(row.others or ())
 
-    def _beside_example(self, example: int, repeats: Iterable[RerunRow]) -> None:
+    def _beside_example(self, example: int, reruns: Iterable[RerunRow]) -> None:
         """Handle different failures in an example's reruns. They are usually the same bug, and are only printed.
 
         If the example is a known failure, count them, because the campaign would otherwise pass. Failures of a partial
         workload are never counted.
         """
-        groups = self._tally.groups.values()
-        is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
-        for row in repeats:
+        buckets = self._tally.groups.values()
+        is_known = any(bucket.known for bucket in buckets if example in (each.number for each in bucket.examples))
+        for row in reruns:
             failure = row.system, row.origin, True
             if not row.found_by or self._is_counted(row):
                 continue
@@ -235,7 +247,7 @@ class CampaignSession:
             self._count_repeat(self._repeats.second(row))
 
     def _count_repeat(self, row: RerunRow) -> None:
-        with Store(self._night.directory, REPEATS) as store:
+        with Store(self._campaign_run.directory, REPEATS) as store:
             self._count(store, row)
 
     def _count(self, store: Store, row: ResultRow) -> None:
@@ -244,23 +256,24 @@ class CampaignSession:
         saved_name = Path(row.directory).name if row.directory and not row.passed else ""
         row = replace(row, at=round(self.seconds, 3), directory=saved_name, others=UNSET)
         self._early.end(row)
-        new_bucket = self._night.add(row)
+        new_bucket = self._campaign_run.add(row)
         store.write(row)  # The row is counted first, in case the disk is full.
         if new_bucket is not None:
             self._screen.show(terminal.cause_lines(new_bucket))
 
     def _keep_examples(self, executor: Executor) -> None:
         """Always save one run per anomaly. Shrink it and save more examples as time allows."""
-        directory, saver = self._night.directory, self._keeping
+        directory = self._campaign_run.directory
+        saver = self._keeping
         first, further = saver.missing()
-        had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
+        had_results = {row.number for bucket in self._tally.groups.values() for row in bucket.examples if row.tested}
         durations: list[float] = []
         targets = {job.number: Path(str(job.directory)) for job in (*first, *further)}
         tests = {job.number: job.test for job in (*first, *further)}
         waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
         self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
 
-        def tell(row: ResultRow) -> None:
+        def on_result(row: ResultRow) -> None:
             put_in_place(row, targets[row.number])
             rerun = RerunRow(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
             self._beside_example(row.number, [rerun, *(row.others or ())])
@@ -278,19 +291,19 @@ class CampaignSession:
                 len(durations), len(targets), self.seconds, self._left(), shrinks=bool(waiting)
             )
 
-        def go_on() -> bool:
+        def poll() -> bool:
             INTERRUPTS.hear()
             self._report(progress)
             return True
 
         def has_time() -> bool:
             left = self._left()
-            return go_on() and (left is None or left > min(durations, default=0))
+            return poll() and (left is None or left > min(durations, default=0))
 
         if any(job.shrink_seconds for job in (*first, *further)):
             self._screen.say(progress())
-        work_off(first, executor, tell, go_on, lambda job: saver.with_share(job, first, self._left()))
-        work_off(further, executor, tell, has_time, lambda job: saver.with_share(job, further, self._left()))
+        work_off(first, executor, on_result, poll, lambda job: saver.with_share(job, first, self._left()))
+        work_off(further, executor, on_result, has_time, lambda job: saver.with_share(job, further, self._left()))
         self._shrinking |= dict.fromkeys(waiting, OUT_OF_TIME)
         remove_others(directory, self._plan, self._tally)
 

@@ -180,15 +180,16 @@ class _Hosted:
         self._codec = codec_of(deployment)
         model = self._system.fault_model
         self._links = Links(root=0, fifo=model.fifo, reliable=model.reliable)
-        index, epoch = (
-            ids.index(node_id),
-            0 if self._directory is None else _epoch(self._directory / f"{node_id}.epoch"),
-        )
+        index = ids.index(node_id)
+        epoch = 0 if self._directory is None else _epoch(self._directory / f"{node_id}.epoch")
+
+        # Each node's name maps to the Maelstrom ID of the process that hosts it.
         servers = dict(zip(deployment.servers, ids, strict=True))
         clients = {f"c{number}": ids[number % len(ids)] for number in range(CLIENTS * len(ids))}
         server = self._node(list(servers)[index], deployment.servers, epoch, {**servers, **clients})
         if self._directory is not None:
             server.host.disk = FileDisk(self._directory / f"{node_id}.disk")
+
         local_clients = [name for name, id_ in clients.items() if id_ == node_id]
         for name in reversed(local_clients):
             self._node(name, dict.fromkeys(local_clients, deployment.client), epoch, servers)

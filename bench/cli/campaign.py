@@ -127,6 +127,7 @@ def command(
         raise UsageError("--seeds and --for are mutually exclusive: pass only one")
     for path in (junit, markdown):
         require_folder(path)
+
     plan = CampaignPlan(
         tests=tuple(dict.fromkeys(contents.tests)),
         seeds=None if duration_ns else seeds or contents.seeds or DEFAULT_SEED_COUNT,
@@ -247,14 +248,14 @@ def _directory_name(text: str) -> str:
 
 def _near_misses(known: tuple[str, ...], triage: Triage) -> Iterator[str]:
     """Yield a note for each unused `known` entry that nearly matches a failure group."""
-    unused = {*known} - {cause.full_name for cause in triage.memory.causes}
-    for cause in triage.causes:
-        if cause.known:
+    unused = {*known} - {group.full_name for group in triage.memory.causes}
+    for group in triage.causes:
+        if group.known:
             continue
-        same_suffix = [entry for entry in sorted(unused) if entry.endswith(f": {cause.name}")]
-        similar = same_suffix or get_close_matches(cause.full_name, unused, n=1, cutoff=0.9)
+        same_suffix = [entry for entry in sorted(unused) if entry.endswith(f": {group.name}")]
+        similar = same_suffix or get_close_matches(group.full_name, unused, n=1, cutoff=0.9)
         for entry in similar:
-            yield f'"{entry}" in `known` does not match the failure group "{cause.full_name}"'
+            yield f'"{entry}" in `known` does not match the failure group "{group.full_name}"'
 
 
 def _note(text: str) -> None:

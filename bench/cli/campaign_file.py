@@ -1,4 +1,11 @@
-"""Reads a TOML campaign file. Its keys are the options of `splitbrain run`, each with a value or a list of values."""
+"""Reads a TOML campaign file. Its keys are the options of `splitbrain run`, each with a value or a list of values.
+
+    system = ["raft", "paxos"]
+    servers = [3, 5]
+
+Lists form a matrix, here of four tests. Each combination is parsed as a command line, so that both accept the same
+values. Each `[[tests]]` table is a matrix of its own, and inherits the keys at the top of the file.
+"""
 
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,7 +24,12 @@ from ..campaign.execution.job import Job
 from .option_types import duration
 from .run_options import RunOptions, run_options
 
-SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN = "system", "tests", "seed", "seeds", "for", "known"
+SYSTEM = "system"
+TESTS = "tests"
+SEED = "seed"
+SEEDS = "seeds"
+TIME = "for"
+KNOWN = "known"
 OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
 """The keys that this module handles itself. All others are parsed as test options."""
 _PAIRS: Final = ("options", "binaries")
@@ -73,6 +85,7 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
         for name in (TESTS, SEEDS, TIME, KNOWN):
             if name in table:
                 raise UsageError(f"{name} applies to the whole campaign: move it above the first [[{TESTS}]]")
+
     tests = tuple(job for table in tables for job in _matrix(_current(shared) | _current(table), overrides))
     if SEEDS in data and TIME in data:
         raise UsageError(f"{SEEDS} and {TIME} are mutually exclusive: remove one")
@@ -100,8 +113,7 @@ def _current(table: Mapping[str, Any]) -> dict[str, Any]:
     return {option: table[key] for option, key in keys.items()}
 
 
-def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
-    """Yield a job for every combination of the table's values."""
+def _validate_keys(table: Mapping[str, Any]) -> None:
     for name in table:
         if name not in OWN and name not in _OPTIONS:
             if _is_command_line_option(name):
@@ -114,6 +126,11 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
     for name, value in table.items():
         if value == [] and name != KNOWN:
             raise UsageError(f"{name} is an empty list: add a value, or remove the key")
+
+
+def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
+    """Yield a job for every combination of the table's values."""
+    _validate_keys(table)
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}
     if "include" in options:  # This list is one set of files, not a matrix dimension.
@@ -165,10 +182,10 @@ def _words(name: str, value: object) -> list[str]:
     return [f"--{name}={each}" for each in _several(value)]
 
 
-def _number(table: Mapping[str, Any], name: str, least: int) -> int:
+def _number(table: Mapping[str, Any], name: str, minimum: int) -> int:
     value = table[name]
-    if not isinstance(value, int) or isinstance(value, bool) or value < least:
-        raise UsageError(f"{name} is {value!r}: expected an integer of at least {least}")
+    if not isinstance(value, int) or isinstance(value, bool) or value < minimum:
+        raise UsageError(f"{name} is {value!r}: expected an integer of at least {minimum}")
     return value
 
 

@@ -22,7 +22,7 @@ from ..checking.checker_choice import assumed
 from ..checking.grades import beyond
 from .verbosity import verbosity
 
-_Said = TypeVar("_Said")
+_Content = TypeVar("_Content")
 _VALUES: Final = ("key", "keys", "value")
 """The JSON fields that contain history data, in which client names must not be replaced."""
 
@@ -30,9 +30,10 @@ _VALUES: Final = ("key", "keys", "value")
 def headline(checked: CheckResult) -> Line:
     """Return the verdict line."""
     verdicts = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
-    checked_by = (
-        "; ".join((*dict.fromkeys(map(judge_of, verdicts)), *assumed(checked.choice.checkers))) if verdicts else ""
-    )
+    checked_by = ""
+    if verdicts:
+        checkers = dict.fromkeys(map(judge_of, verdicts))
+        checked_by = "; ".join((*checkers, *assumed(checked.choice.checkers)))
     sentence = _as_in_file(checked, checked.sentence)
     text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({checked_by})' if checked_by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
@@ -40,7 +41,28 @@ def headline(checked: CheckResult) -> Line:
 
 def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     """Return the counterexample, weaker guarantees, notes and warnings. The headline of `first` is already printed."""
-    texts, ends = list[str](), list[int]()
+    violations = _violation_texts(checked)
+    if verbosity() != "verbose" and len(violations) > 1:
+        texts = [*violations[0], f"… and {pluralize(len(violations) - 1, 'more violation')}: run with -v"]
+    else:
+        texts = [text for violation in violations for text in violation]
+    if not texts and checked.sentence != first.sentence:
+        texts = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
+
+    texts += _named_rows(checked)
+    if checked.stage.interrupted:
+        texts.append("interrupted; the verdict holds")
+    if checked.instead is not None:
+        texts.append(hint(checked.instead))
+
+    lines = [Line(f"  {text}") for text in (*texts, *_beyond(checked))]
+    remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
+    return [*lines, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
+
+
+def _violation_texts(checked: CheckResult) -> list[list[str]]:
+    """Return the lines of each counterexample."""
+    violations = []
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
@@ -48,20 +70,8 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
 
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
-            texts += [f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest]
-            ends.append(len(texts))
-    if verbosity() != "verbose" and ends[1:]:
-        texts[ends[0] :] = [f"… and {pluralize(len(ends) - 1, 'more violation')}: run with -v"]
-    if not texts and checked.sentence != first.sentence:
-        texts = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
-    texts += _named_rows(checked)
-    if checked.stage.interrupted:
-        texts.append("interrupted; the verdict holds")
-    if checked.instead is not None:
-        texts.append(hint(checked.instead))
-    lines = [Line(f"  {text}") for text in (*texts, *_beyond(checked))]
-    remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
-    return [*lines, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
+            violations.append([f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest])
+    return violations
 
 
 def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
@@ -83,23 +93,23 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
 
 def read_as(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
     """Describe the field mapping of a third-party file. With `briefly`, omit it if nothing was inferred."""
-    reading = checked.reading
-    if reading is None or (briefly and reading.format != "records" and not reading.answers and not reading.questions):
+    mapping = checked.reading
+    if mapping is None or (briefly and mapping.format != "records" and not mapping.answers and not mapping.questions):
         return []
-    counts = {"record": reading.records, "operation": len(checked.history)}
-    text = ", ".join(f"{count:,} {what}{'' if count == 1 else 's'}" for what, count in counts.items())
-    return [
-        Line(f"  Read as {reading}: {text}", "command"),
-        *[Line(f"  note: {checked.agreement}")] * bool(checked.agreement),
-    ]
+    counts = {"record": mapping.records, "operation": len(checked.history)}
+    text = ", ".join(f"{count:,} {noun}{'' if count == 1 else 's'}" for noun, count in counts.items())
+    lines = [Line(f"  Read as {mapping}: {text}", "command")]
+    if checked.agreement:
+        lines.append(Line(f"  note: {checked.agreement}"))
+    return lines
 
 
-def _as_data(reading: FieldMapping) -> Mapping[str, object]:
+def _as_data(mapping: FieldMapping) -> Mapping[str, object]:
     questions = [
         {"subject": each.subject, "choices": {label: command_line(options) for label, options in each.choices.items()}}
-        for each in reading.questions
+        for each in mapping.questions
     ]
-    return msgspec.structs.asdict(reading) | {"options": str(reading), "questions": questions}
+    return msgspec.structs.asdict(mapping) | {"options": str(mapping), "questions": questions}
 
 
 def _named_rows(checked: CheckResult) -> list[str]:
@@ -121,7 +131,7 @@ def _beyond(checked: CheckResult) -> Sequence[str]:
     return [renamed(line, names) for line in lines]
 
 
-def _as_in_file(checked: CheckResult, content: _Said) -> _Said:
+def _as_in_file(checked: CheckResult, content: _Content) -> _Content:
     """Substitute the file's own client names in a message, or in nested data that contains messages."""
     names = names_in_file(checked.history.labels)
 
@@ -132,7 +142,7 @@ def _as_in_file(checked: CheckResult, content: _Said) -> _Said:
             return [*map(named, part)]
         return renamed(part, names) if type(part) is str else part
 
-    return cast("_Said", named(content)) if names else content
+    return cast("_Content", named(content)) if names else content
 
 
 def hint(model: str) -> str:
@@ -190,6 +200,7 @@ def write_report(checked: CheckResult, report: str) -> None:
         facts = [("model", model_of(checked.verdicts[0])), ("decided by", engines_of(checked.verdicts[0]))]
     if checked.reading is not None:
         facts.append(("read as", str(checked.reading)))
+
     page = render_check(
         os.path.basename(os.path.normpath(checked.path)),
         checked.history,
@@ -232,7 +243,9 @@ def engines_of(verdict: Verdict) -> str:
     names = engines(verdict).keys()
     if not names:
         return "nothing to decide"
-    native_note = "not native" if not native else "native" if len(native) == len(names) else f"{_listed(native)} native"
+    native_note = "not native"
+    if native:
+        native_note = "native" if len(native) == len(names) else f"{_listed(native)} native"
     return f"engine{'s' if len(names) > 1 else ''} {_listed(names)}, {native_note}"
 
 

@@ -57,10 +57,13 @@ def check_paths(
         raise UsageError(f"--report {report}: directory {os.path.dirname(report)} does not exist: create it first")
     if level is not None and workload:
         raise UsageError("--level and --workload are mutually exclusive: pass only one")
-    by_pattern, chosen_level = [_model(text) for text in models], None if level is None else level_named(level)
+
+    by_pattern = [_model(text) for text in models]
+    chosen_level = None if level is None else level_named(level)
     names = parse_names(renames)
     if initial is not None:
         parse_initial(initial)  # Report an invalid value once, not once per file.
+
     chosen_workload = None if workload is None else _workload(workload)
     budget = budget or Budget()
     files, codes = _found(paths)
@@ -68,29 +71,32 @@ def check_paths(
         raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(files)}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in files}:
         raise UsageError(f"--report {report} would overwrite the history: choose a different file")
+
+    # For each history, the field mappings that had no effect. It is an error if one has no effect on any history.
     unused: list[set[tuple[str, str]]] = []
     needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
-    def asked_for(name: str) -> CheckOptions:
-        words, is_shared = (",".join(fields), ",".join(answers)), len(files) > 1 and not join
+    def options_for(name: str) -> CheckOptions:
+        is_shared = len(files) > 1 and not join
         return CheckOptions(
             _model_for(name, by_pattern),
             chosen_workload,
             format,
             engine,
             names,
-            *words,
+            ",".join(fields),
+            ",".join(answers),
             is_shared,
             initial,
             level=chosen_level,
         )
 
     try:
-        checks = _checks(files, paths, join, asked_for, budget, codes)
+        checks = _checks(files, paths, join, options_for, budget, codes)
         for name, arguments, results in checks:
             codes.append(NOT_A_PASS)  # This code applies if the check is interrupted.
             try:
-                options = asked_for(name)
+                options = options_for(name)
                 command = _again(arguments, options, models, level, workload)
                 with memory_reserve(), _blaming(options.own_model):
                     stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
@@ -106,12 +112,8 @@ def check_paths(
             unused.append({*checked.reading.unused} if checked.reading else set())
             if len(unused) == len(checks):
                 require_effect(sorted(set.intersection(*unused)), options.options)
-            if report is not None:
-                try:
-                    write_report(checked, report)
-                except RunDirectoryError as error:
-                    echo(printable(f"splitbrain: {error}"), err=True)
-                    codes.append(BAD_INPUT)
+            if report is not None and not _try_write_report(checked, report):
+                codes.append(BAD_INPUT)
             if checked.stage.interrupted:
                 break
     except KeyboardInterrupt:
@@ -152,22 +154,26 @@ def _checks(
 
     if join:
         return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, options_for(files[0]), budget))]
-    questions, compared, replaced = [], set(), set()
+    # Without --join or --no-join, compare both interpretations. If their verdicts differ, the user must choose.
+    ambiguous = []
+    compared = set()
+    replaced = set()
     for group in groups_among(files, options_for(files[0]), budget):
         compared.update(group)
         options = options_for(group[0])
         with _blaming(options.own_model):
-            question = question_about(group, options, budget)
-        if question is None:
+            ambiguity = question_about(group, options, budget)
+        if ambiguity is None:
             note = "may be parts of one history: --join checks them together, with the same verdict"
             echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
         else:
             replaced.update(group)
-            questions.append(_Check(group[0], paths if len(group) == len(files) else group, [question].__iter__))
-    if of_clients := parts([file for file in files if file not in compared]):
-        echo(printable(f"splitbrain: {judged_alone(of_clients)}"), err=True)
-        codes += [NOT_A_PASS] * have_one_client_each(of_clients)
-    return [*questions, *(check for file, check in checks if file not in replaced)]
+            ambiguous.append(_Check(group[0], paths if len(group) == len(files) else group, [ambiguity].__iter__))
+    if client_files := parts([file for file in files if file not in compared]):
+        echo(printable(f"splitbrain: {judged_alone(client_files)}"), err=True)
+        if have_one_client_each(client_files):
+            codes.append(NOT_A_PASS)
+    return [*ambiguous, *(check for file, check in checks if file not in replaced)]
 
 
 @contextmanager
@@ -262,6 +268,15 @@ def _workload(name: str) -> "Workload":
 
 def _model_for(path: str, by_pattern: Sequence[tuple[str, Model | Checker]]) -> Model | Checker | None:
     return next((model for pattern, model in reversed(by_pattern) if fnmatch(path, pattern)), None)
+
+
+def _try_write_report(checked: CheckResult, report: str) -> bool:
+    try:
+        write_report(checked, report)
+    except RunDirectoryError as error:
+        echo(printable(f"splitbrain: {error}"), err=True)
+        return False
+    return True
 
 
 def _refuse(path: str, error: SplitbrainError) -> int:

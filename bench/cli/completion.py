@@ -17,26 +17,26 @@ from ..definition import catalogue
 Completer = Callable[[click.Context, click.Parameter, str], list[str]]
 
 
-def systems(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+def systems(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete system names, and files that can define a system."""
-    files = (file for suffix in ("py", "toml", "yaml", "yml") for file in glob(f"{escape(begun)}*.{suffix}"))
-    return _matching((*catalogue.system_names(), *files), begun)
+    files = (file for suffix in ("py", "toml", "yaml", "yml") for file in glob(f"{escape(prefix)}*.{suffix}"))
+    return _matching((*catalogue.system_names(), *files), prefix)
 
 
-def bugs(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+def bugs(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete the planted bugs of the systems on the command line."""
-    return _matching((name for system in _named(context) for name in system.bugs), begun)
+    return _matching((name for system in _named(context) for name in system.bugs), prefix)
 
 
-def workloads(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+def workloads(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete the workloads of the systems on the command line, or else all workloads."""
     served = [name for system in _named(context) for name in catalogue.served(system)]
-    return _matching(served or catalogue.WORKLOADS, begun)
+    return _matching(served or catalogue.WORKLOADS, prefix)
 
 
-def faults(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+def faults(context: click.Context, parameter: click.Parameter, prefix: str) -> list[str]:
     """Complete the last name in a comma-separated list of faults."""
-    before, comma, last = begun.rpartition(",")
+    before, comma, last = prefix.rpartition(",")
     return [before + comma + name for name in _matching((*FAMILIES, *PATTERNS, SWARM, NONE), last)]
 
 
@@ -51,5 +51,5 @@ def _named(context: click.Context) -> Iterator[System]:
                 yield catalogue.system(name)
 
 
-def _matching(names: Iterable[str], begun: str) -> list[str]:
-    return sorted({name for name in names if name.startswith(begun)})
+def _matching(names: Iterable[str], prefix: str) -> list[str]:
+    return sorted({name for name in names if name.startswith(prefix)})

@@ -107,13 +107,13 @@ def command(
     """
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")
-    wanted = Filter(all=every, nodes=nodes, keys=keys, since=since, until=until)
+    event_filter = Filter(all=every, nodes=nodes, keys=keys, since=since, until=until)
     directory = choose_run(recorded, runs_dir)
     click.get_current_context().with_resource(inspecting(directory))
     if not catalogue.may_load():
         note = "this run's code is outside the current project, so only its stored data is shown"
         click.echo(printable(f"note: {note}; if you trust it, rerun it with `{replay_command(directory)}`"), err=True)
-    return explain_run(directory, shrink_seconds, events=True, wanted=wanted)
+    return explain_run(directory, shrink_seconds, events=True, event_filter=event_filter)
 
 
 def explain_run(
@@ -122,7 +122,7 @@ def explain_run(
     *,
     events: bool,
     result: RunResult | None = None,
-    wanted: Filter = KEY_EVENTS,
+    event_filter: Filter = KEY_EVENTS,
 ) -> Output:
     """Print the explanation of a saved run, shrinking it if the time allows. `events` selects the full listing.
 
@@ -132,7 +132,8 @@ def explain_run(
     test = recorded_here(path).test
     use_recorded_isolation(path)
     results = with_present_command(_results(path, test), path)
-    smallest, remarks = _smallest(path), list[Line]()
+    smallest = _smallest(path)
+    remarks: list[Line] = []
     can_rerun = catalogue.may_load() and runtime_kind_for(test).repeatable
     can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
@@ -143,25 +144,32 @@ def explain_run(
         if catalogue.may_load():
             hints += simulator_hint(test, results.record)
             remarks = [*remarks, *stale_read_hint(test, results.violation)]
-        files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
+        if (path / REPORT).exists():
+            files.append(Line(f"Report: {path / REPORT}", "dim"))
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show([*_lines(path, results, smallest, wanted if events else None), *hints, *files, *remarks])
+            show([*_lines(path, results, smallest, event_filter if events else None), *hints, *files, *remarks])
         else:
             show([*brief(results, smallest, remarks, path), *hints])
 
-    is_shown = will_shrink and events and verbosity() != "quiet"
-    if is_shown:
+    # Shrinking takes a while, so `explain` prints the saved run first, and prints it again only if it got smaller.
+    is_printed = will_shrink and events and verbosity() != "quiet"
+    if is_printed:
         show_run([Line("")])
     if will_shrink:
         with VerdictGuard("shrinking") as guard:
             remarks, differs = _shrink(path, test, results, shrink_seconds, result)
-            results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
+            if differs:
+                results = replace(results, record=replace(results.record, again=NO_PROMISE))
         remarks += (Line(f"note: {text}", "unsure") for text in guard.notes)
         former, smallest = smallest, _smallest(path)
-        is_shown = is_shown and smallest == former
+        is_printed = is_printed and smallest == former
     elif can_shrink and shrink_seconds and not _is_finished(path):
         remarks.append(shrink_hint(test, path, is_begun=smallest is not None))
-    (show if is_shown else show_run)([*remarks, *kept_second_failures(path)])
+    remarks += kept_second_failures(path)
+    if is_printed:
+        show(remarks)
+    else:
+        show_run(remarks)
     return exit_code_for(results.record.grade), lambda: run_document(test, path, results, smallest)
 
 
@@ -220,7 +228,8 @@ def _shrink(
                 raise KeyboardInterrupt
             if rerun.found_by and rerun.record.event_log == results.record.event_log:
                 return shrunk(rerun, path, time_budget, progress)[1], False
-            problem, differs = _how_it_differs(path, rerun), True
+            problem = _how_it_differs(path, rerun)
+            differs = True
     click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
     return [], differs
 
@@ -233,50 +242,51 @@ def _is_reproduced(result: RunResult, stored: Results) -> bool:
 
 
 def _how_it_differs(path: Path, rerun: RunResult) -> str:
-    recorded, current = recorded_here(path).provenance, provenance_of(rerun.test)
+    recorded = recorded_here(path).provenance
+    current = provenance_of(rerun.test)
     summary = f"a rerun behaved differently (verdict: {verdict_name(rerun.record.grade)})."
-    causes = [*differences(recorded, current), *host_changes(recorded, current)]
-    details = divergence(RunObservation.stored(path), RunObservation(rerun.history.operations), causes)
+    changes = [*differences(recorded, current), *host_changes(recorded, current)]
+    details = divergence(RunObservation.stored(path), RunObservation(rerun.history.operations), changes)
     return " ".join((summary, *details, f"`{replay_command(path)}` shows more."))
 
 
-def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filter | None) -> Iterator[Line]:
-    shown = smallest or results
-    yield headline(shown.record)
-    if shown.size != results.size:
+def _lines(path: Path, results: Results, smallest: Results | None, event_filter: Filter | None) -> Iterator[Line]:
+    explained = smallest or results
+    yield headline(explained.record)
+    if explained.size != results.size:
         operations = pluralize(results.size.operations, "operation")
         yield Line(f"Original run: {operations}, including any warm-up, recovery checks and final reads", "strong")
     yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
-    yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
-    if exit_code_for(shown.record.grade) != INVALID:
-        yield from _without_violation(path, shown.record, lists_events=wanted != KEY_EVENTS)
+    yield from (Line(""),) if explained.size == results.size else shrunk_lines(explained.size, results.size)
+    if exit_code_for(explained.record.grade) != INVALID:
+        yield from _without_violation(path, explained.record, lists_events=event_filter != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
-        if wanted is not None and wanted != KEY_EVENTS:
-            yield from _events_without_failure(path, shown.record, wanted)
+        if event_filter is not None and event_filter != KEY_EVENTS:
+            yield from _events_without_failure(path, explained.record, event_filter)
     else:
-        if shown.violation is not None:
-            name = group_name(shown.violation.name)
-            if name not in shown.violation.heading:
+        if explained.violation is not None:
+            name = group_name(explained.violation.name)
+            if name not in explained.violation.heading:
                 yield Line(f"Failure: {name}", "strong")
-            yield from violation_lines(shown.violation, labelled=True)
-            yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
-        yield from place_lines(shown.record)
-        if wanted is None:
-            yield from story_lines(shown.record, table_width())
+            yield from violation_lines(explained.violation, labelled=True)
+            yield from (
+                line for line in finding_lines(explained.record) if explained.violation.sentence not in line.text
+            )
+        yield from place_lines(explained.record)
+        if event_filter is None:
+            yield from story_lines(explained.record, table_width())
         else:
-            yield from _events(path / SHRUNK_DIR if smallest else path, shown.record, wanted)
+            yield from _events(path / SHRUNK_DIR if smallest else path, explained.record, event_filter)
     yield Line("")
-    yield Line(f"{shown.record.command_label}:", "dim")
-    yield Line(f"  {shown.record.command}", "command")
+    yield Line(f"{explained.record.command_label}:", "dim")
+    yield Line(f"  {explained.record.command}", "command")
 
 
 def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> Iterator[Line]:
     """The run's coverage and the next step. The verdict line states why a run is inconclusive."""
     if record.grade == "valid":
-        yield Line(
-            "No violation was found."
-            + " Pass --all to list the run's events." * (bool(record.event_log) and not lists_events)
-        )
+        hint = " Pass --all to list the run's events." if record.event_log and not lists_events else ""
+        yield Line(f"No violation was found.{hint}")
         return
     yield Line("No violation was found, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
@@ -287,38 +297,38 @@ def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> 
         yield from advice_lines(record, path)
 
 
-def _events_without_failure(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
+def _events_without_failure(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
     """List the events of a run that did not fail. It has no key events, so every filter implies --all."""
     from .missing_trace import record_trace  # Failed runs do not need this import.
 
     trace = read_trace(directory)
-    if trace is None or (wanted.since and catalogue.may_load()):
+    if trace is None or (event_filter.since and catalogue.may_load()):
         try:
-            _, run = record_trace(directory, record, max(0, (wanted.since or 0) - MILLISECOND))
+            _, run = record_trace(directory, record, max(0, (event_filter.since or 0) - MILLISECOND))
         except SplitbrainError as error:
             yield Line(f"note: no trace was recorded: {error}", "unsure")
             return
         trace = run.trace
     assert trace is not None
-    yield from _listing(trace, dataclasses.replace(wanted, all=True))
+    yield from _listing(trace, dataclasses.replace(event_filter, all=True))
 
 
-def _listing(trace: Trace, wanted: Filter) -> list[Line]:
+def _listing(trace: Trace, event_filter: Filter) -> list[Line]:
     names = [node.name for node in trace.nodes]
-    if unknown := [node for node in wanted.nodes if node not in names]:
+    if unknown := [node for node in event_filter.nodes if node not in names]:
         raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
-    return [Line(""), *listing(trace, wanted, table_width())]
+    return [Line(""), *listing(trace, event_filter, table_width())]
 
 
-def _events(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
+def _events(directory: Path, record: RunRecord, event_filter: Filter) -> Iterator[Line]:
     trace = read_trace(directory)
     if trace is None:
-        if wanted != KEY_EVENTS:
+        if event_filter != KEY_EVENTS:
             raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
         yield from (*story_lines(record, table_width()), *event_lines(record))
     else:
         yield from raw_response_lines(record)
         yield from conclusion_lines(record.story) if record.story else ()
-        yield from _listing(trace, wanted)
-    if wanted == KEY_EVENTS:
+        yield from _listing(trace, event_filter)
+    if event_filter == KEY_EVENTS:
         yield from trail_lines(record)

@@ -35,7 +35,6 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 CAMPAIGN: Final = "explored"
 LARGEST: Final = 1_000_000
-"""The largest bound."""
 
 
 def search_options(command: F) -> F:
@@ -129,7 +128,8 @@ def command(system: str, bug: str | None, workload: str | None, **options: Any) 
 
 def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     """Model-check a test with the values of `search_options`, print the result, and return the exit code."""
-    file, runs = options["emit_test"], options["runs_dir"]
+    file = options["emit_test"]
+    runs = options["runs_dir"]
     if file is not None and (file.exists() or not file.parent.is_dir()):
         raise UsageError(f"--emit-test {file}: choose a new file in an existing directory")
     problem, plan = _planned(usual, options)
@@ -162,9 +162,10 @@ def _planned(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strateg
     clients = max(1, min(3, bounds.operations)) if bounds and not options["first"] else 3
     servers = options["servers"] or min(base_test.servers, 3)
     test = replace(base_test, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
-    goals, kinds = options["goals"], ",".join(options["only"]).split(",") if options["only"] else ()
+    goals = options["goals"]
+    kinds = ",".join(options["only"]).split(",") if options["only"] else ()
     problem = Problem(test, goals, kinds)
-    has_more = not options["servers"] and base_test.servers > servers
+    has_more_servers = not options["servers"] and base_test.servers > servers
     search = options["search"] or ("breadth" if bounds else "both")
     return problem, Strategy(
         bounds=bounds,
@@ -175,7 +176,7 @@ def _planned(base_test: Test, options: dict[str, Any]) -> tuple[Problem, Strateg
         memory=options["memory"],
         wait=options["wait"],
         seed=options["seed"],
-        larger=Problem(replace(test, servers=base_test.servers), goals, kinds) if has_more else None,
+        larger=Problem(replace(test, servers=base_test.servers), goals, kinds) if has_more_servers else None,
     )
 
 

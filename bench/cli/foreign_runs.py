@@ -36,7 +36,8 @@ def is_foreign(directory: Path) -> bool:
 def _names_foreign_code(directory: Path) -> bool:
     with catalogue.without_loading():
         recorded = read_recorded(directory)
-    test, provenance = recorded.test, recorded.provenance
+    test = recorded.test
+    provenance = recorded.provenance
 
     base = Path(original_directory(provenance.paths, directory) or Path.cwd())
     if not Path.cwd().is_relative_to(base):  # For example, another project that was unpacked inside this one.

@@ -15,8 +15,8 @@ import click
 from splitbrain.reports.formatting.text import printable
 from splitbrain.support.debugger import is_at_breakpoint
 
-SAY, END = 5, 60
-"""Seconds until a stuck handler is reported, and until the run is interrupted."""
+SAY: Final = 5
+END: Final = 60
 
 SIMULATOR: Final = "bench.runtimes.simulated.loop"
 SERVICES: Final = ".bench.runtimes.services."
@@ -55,7 +55,8 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
     stuck, because they live as long as their connections.
     """
     while frame is not None and (caller := _caller(frame)) is not None:
-        caller_module, name = _module(caller), _module(frame)
+        caller_module = _module(caller)
+        name = _module(frame)
         is_internal = name.startswith(caller_module.partition(".")[0])
         if caller_module.endswith(SIMULATOR) and (not is_internal or SERVICES in name):
             return frame

@@ -38,9 +38,9 @@ class Command(click.Command):
     """
 
     def __init__(
-        self, *given: Any, examples: Sequence[str] = (), groups: Groups | None = None, common: str = "", **more: Any
+        self, *args: Any, examples: Sequence[str] = (), groups: Groups | None = None, common: str = "", **more: Any
     ) -> None:
-        super().__init__(*given, **more)
+        super().__init__(*args, **more)
         self.examples = examples
         self.groups = groups or {}
         self.common = frozenset(common.split())
@@ -82,8 +82,8 @@ def write_examples(examples: Sequence[str], formatter: click.HelpFormatter) -> N
             formatter.write("".join(f"  {example}\n" for example in examples))
 
 
-def _show_all(context: click.Context, option: click.Parameter, is_given: bool) -> None:
-    if is_given and not context.resilient_parsing:
+def _show_all(context: click.Context, option: click.Parameter, is_set: bool) -> None:
+    if is_set and not context.resilient_parsing:
         context.meta[_WANTS_ALL] = True
         click.echo(context.get_help())
         context.exit()

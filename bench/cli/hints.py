@@ -123,30 +123,30 @@ def command_hint(name: str, commands: Collection[str]) -> str:
     from ..definition.catalogue import bundled  # It is slow to load.
 
     if bundled(name) or name.endswith((".py", ".yaml", ".yml")):
-        meant = f"run {shell.quote(name)}"
+        suggestion = f"run {shell.quote(name)}"
     elif name.endswith(".toml"):
-        meant = f"campaign {shell.quote(name)}"
+        suggestion = f"campaign {shell.quote(name)}"
     elif os.path.isfile(name):
-        meant = f"check {shell.quote(name)}"
+        suggestion = f"check {shell.quote(name)}"
     else:
-        meant = closest(name, commands, COMMANDS)
-    return f"Did you mean `splitbrain {meant}`?" if meant else f"Commands: {', '.join(commands)}."
+        suggestion = closest(name, commands, COMMANDS)
+    return f"Did you mean `splitbrain {suggestion}`?" if suggestion else f"Commands: {', '.join(commands)}."
 
 
 def option_hint(flag: str, command: click.Command, load: Callable[[str], click.Command]) -> str:
     """A sentence about an option that the command lacks, or "" if nothing is close."""
     flags = _flags(command)
     hints = {each[2:]: f"Did you mean {each}?" for each in flags}
-    usable = {meant: names for meant, names in OPTIONS.items() if meant.split()[0] in flags}
-    hints |= {name: f"Did you mean {meant}?" for name, meant in _by_name(usable).items() if name not in hints}
+    usable = {option: names for option, names in OPTIONS.items() if option.split()[0] in flags}
+    hints |= {name: f"Did you mean {option}?" for name, option in _by_name(usable).items() if name not in hints}
     if "--faults" in flags:
         hints |= _by_name(ADVICE)
     name = _normalized(flag)
     if name in hints:
         return hints[name]
     without_fillers = "-".join(word for word in name.split("-") if word not in _FILLERS)
-    if meant := _by_name(usable).get(without_fillers):
-        return f"Did you mean {meant}?"
+    if option := _by_name(usable).get(without_fillers):
+        return f"Did you mean {option}?"
     if owner := next((each for each in _OWNERS if flag in _flags(load(each))), None):
         return f"It is an option of `splitbrain {owner}`."
     subjects = [word for word in name.split("-") if word in _SUBJECTS]
@@ -168,7 +168,7 @@ def _similar(name: str, known: Collection[str]) -> str:
 
 def _by_name(table: Mapping[str, str]) -> dict[str, str]:
     """Invert a table. The first row that has a name wins."""
-    return {name: meant for meant, names in reversed([*table.items()]) for name in names.split()}
+    return {name: suggestion for suggestion, names in reversed([*table.items()]) for name in names.split()}
 
 
 def _flags(command: click.Command) -> list[str]:

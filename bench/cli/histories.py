@@ -34,10 +34,8 @@ def histories(path: str) -> Found:
     archived = archives.members(path)
     if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
         return Found(((path, path),))
-    names = {
-        file: name
-        for name, file in (_walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived))
-    }
+    entries = _walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived)
+    names = {file: name for name, file in entries}
     files: list[tuple[str, str]] = []
     others: list[str] = []
     for file in jepsen_store.histories(names):
@@ -112,7 +110,8 @@ def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]
         names = {file: name for name, file in _walk(folder, visited)}
         for file in jepsen_store.histories(names):
             is_same = os.path.splitext(file)[0] == os.path.join(folder, "history")  # perhaps in another format
-            yield from () if is_same else _histories_in(names[file], file)
+            if not is_same:
+                yield from _histories_in(names[file], file)
 
 
 _OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"

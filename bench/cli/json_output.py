@@ -87,11 +87,11 @@ def result_document(result: "RunResult") -> Document:
     return run_document(result.test, result.directory, results, smallest)
 
 
-def tally_document(tally: Tally, place_of: Callable[[ResultRow], Path | None]) -> Document:
-    """Build the verdict counts and failure groups of many runs. `place_of` returns a run's directory."""
+def tally_document(tally: Tally, locate_run: Callable[[ResultRow], Path | None]) -> Document:
+    """Build the verdict counts and failure groups of many runs. `locate_run` returns a run's directory."""
     from ..campaign.grouping.failure_groups import causes_of  # A single run does not need this import.
 
-    causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
+    groups = [_cause_document(group, locate_run) for group in causes_of(tally, locate_run)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     tested["assertions"] = tally.assertions
     tested["excused"] = [text for _, text in tally.excuses.values()]
@@ -100,16 +100,23 @@ def tally_document(tally: Tally, place_of: Callable[[ResultRow], Path | None]) -
         system: {name: sorted(each) for name, each in vars(sites).items()} for system, sites in tally.sites.items()
     }
     grades = dict(tally.grades)
-    return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": causes, **tested}
+    return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": groups, **tested}
 
 
 def absent_document(absent: "UnseenFailure") -> Document:
     """Build the document of a tracked failure group that did not recur."""
-    cause = absent.cause
-    symptoms = [*dict.fromkeys(each.cause for each in cause.examples)]
-    names = {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
-    counts = {"count_before": cause.frequency[0], "runs_before": cause.frequency[1], "looked": cause.passes_since_seen}
-    return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": cause.last_seen, **counts}
+    group = absent.cause
+    signatures = [*dict.fromkeys(each.cause for each in group.examples)]
+    names = {
+        "system": group.system,
+        "bug": group.bug,
+        "name": group.name,
+        "cause": signatures[0],
+        "symptoms": signatures,
+    }
+    failures, runs = group.frequency
+    counts = {"count_before": failures, "runs_before": runs, "looked": group.passes_since_seen}
+    return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": group.last_seen, **counts}
 
 
 def path_of(path: Path | None) -> str | None:
@@ -117,29 +124,35 @@ def path_of(path: Path | None) -> str | None:
     return shown_path(path) if path is not None and path.exists() else None
 
 
-def _cause_document(cause: "FailureGroup", place_of: Callable[[ResultRow], Path | None]) -> Document:
-    example = cause.explanation
+def _cause_document(group: "FailureGroup", locate_run: Callable[[ResultRow], Path | None]) -> Document:
+    example = group.explanation
     return {
-        **_names(cause),
+        **_names(group),
         "grade": example.row.grade,
         "verdict": example.row.grade,
-        "count": cause.count,
-        "repeats": cause.repeats,
-        "new": cause.new,
-        "known": cause.known,
+        "count": group.count,
+        "repeats": group.repeats,
+        "new": group.new,
+        "known": group.known,
         "shrunk": example.is_shrunk,
         "needs_faults": example.needs,
         "ends_in": example.function or None,
         "examples": [
-            {"seed": row.seed, "reason": row.sentence, "run": path_of(place_of(row)), "replay": row.command}
-            for row in cause.examples
+            {"seed": row.seed, "reason": row.sentence, "run": path_of(locate_run(row)), "replay": row.command}
+            for row in group.examples
         ],
     }
 
 
-def _names(cause: "FailureGroup") -> Document:
-    symptoms = [each.group.symptom.cause for each in cause.parts]
-    return {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
+def _names(group: "FailureGroup") -> Document:
+    signatures = [each.group.symptom.cause for each in group.parts]
+    return {
+        "system": group.system,
+        "bug": group.bug,
+        "name": group.name,
+        "cause": signatures[0],
+        "symptoms": signatures,
+    }
 
 
 def _files(directory: Path | None, results: Results) -> Document:
@@ -153,7 +166,8 @@ def _files(directory: Path | None, results: Results) -> Document:
 
 
 def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Document:
-    record, trace = results.record, results.record.story or TraceSummary(sentences=())
+    record = results.record
+    trace = results.record.story or TraceSummary(sentences=())
     numbers = {event.position: number for number, event in enumerate(trace.events, 1)}
     steps = list(enumerate(trace.sentences, 1))
 

@@ -58,7 +58,8 @@ def start(lab: str, folder: Path) -> None:
     )
     names = handouts.start(definition, folder)
     show([Line(f"Wrote {', '.join(names)} to {folder}. Read the handout, complete solution.py, and run:")])
-    show([Line(f"  splitbrain lab check {shell.join([str(folder), *['--lab', lab] * definition.own])}", "command")])
+    lab_option = ["--lab", lab] if definition.own else []
+    show([Line(f"  splitbrain lab check {shell.join([str(folder), *lab_option])}", "command")])
 
 
 @command.command()
@@ -90,24 +91,26 @@ def check(
     if seed is not None or seeds is not None:
         first = 1 if seed is None else seed
         exam = replace(exam, seeds=range(first, first + (seeds or 1)))
+
     numbers = {name: number for number, each in enumerate(exam.cases, 1) for name in (str(number), each.name)}
     if unknown := [name for name in chosen if name not in numbers]:
         raise UsageError(
             f"{exam.lab.name} has no case {unknown[0]}: pass a name or a number from 1 to {len(exam.cases)}"
         )
-    wanted = sorted({numbers[name] for name in chosen or numbers})
-    with Workers(min(jobs(), len(wanted) * len(exam.seeds))) as pool:
-        marks = []
-        for mark in _marks(pool, exam, wanted, folder):
-            marks.append(mark)
-            show(list(_lines(mark)))
-        total = grading.grade("", marks)
+
+    selected = sorted({numbers[name] for name in chosen or numbers})
+    with Workers(min(jobs(), len(selected) * len(exam.seeds))) as pool:
+        results = []
+        for result in _marks(pool, exam, selected, folder):
+            results.append(result)
+            show(list(_lines(result)))
+        total = grading.grade("", results)
         show([Line(f"{total.points} of {total.possible} points", "strong")])
-        failed = [mark for mark in marks if mark.reason]
-        for wait in pool.begin([partial(grading.with_page, exam, mark, folder, runs_dir) for mark in failed]):
-            if (mark := wait()).page:
-                show([Line(f"Report of case {mark.number}: {mark.page}", "dim")])
-                link_latest(runs_dir, Path(mark.page).parent)
+        failed = [result for result in results if result.reason]
+        for wait in pool.begin([partial(grading.with_page, exam, result, folder, runs_dir) for result in failed]):
+            if (result := wait()).page:
+                show([Line(f"Report of case {result.number}: {result.page}", "dim")])
+                link_latest(runs_dir, Path(result.page).parent)
     return INVALID if failed else VALID
 
 
@@ -150,6 +153,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
         entries = _entries(handed_in, others)
+
     may_hold_solutions = [each for each in entries if each.is_dir() or each.suffix.lower() in submissions.CARRIERS]
     for entry in entries:
         ungraded = _ungraded(entry, exam.lab.name, others)
@@ -161,8 +165,10 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
     grades: list[Grade] = []
     try:
         with Workers(jobs()) as pool:
-            for entry, wait in [(entry, _begin(pool, exam, entry, out)) for entry in entries]:
-                grades.append(result := wait())
+            started = [(entry, _begin(pool, exam, entry, out)) for entry in entries]
+            for entry, wait in started:
+                result = wait()
+                grades.append(result)
                 _write(out / "feedback" / entry.name, grade_files.feedback(exam, result))
                 _write(out, grade_files.tables(exam, grades, "unfinished"))
                 reason = result.reason and f": {truncate_text(result.reason, 200)}"
@@ -185,11 +191,11 @@ def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> I
     announce(f"running {len(numbers)} cases, first with seed {exam.seeds[0]}")
     failed: dict[int, Mark] = {}
     small_first = sorted(numbers, key=lambda number: _size(exam.cases[number - 1]))
-    for mark in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), small_first, folder):
-        if mark.reason:
+    for result in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), small_first, folder):
+        if result.reason:
             if not failed:
-                _announce_first(mark)
-            failed[mark.number] = mark
+                _announce_first(result)
+            failed[result.number] = result
     passed = [number for number in numbers if number not in failed]
     later = _case_by_case(pool, replace(exam, seeds=exam.seeds[1:]), passed, folder)
     yield from (failed.get(number) or next(later) for number in numbers)
@@ -197,10 +203,17 @@ def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> I
 
 def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
     """Yield the case results in order. If workers outnumber cases, split each case's seeds among them."""
-    size = -(-len(exam.seeds) // max(1, pool.count // len(numbers)))
+    workers_per_case = max(1, pool.count // len(numbers))
+    size = -(-len(exam.seeds) // workers_per_case)  # Rounded up.
     shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
-    for *earlier, last in [pool.begin([partial(grading.mark, each, n, folder) for each in shares]) for n in numbers]:
-        yield next((mark for wait in earlier if (mark := wait()).reason), None) or last()
+    started = [pool.begin([partial(grading.mark, share, number, folder) for share in shares]) for number in numbers]
+
+    for waits in started:  # A case's result is that of its first failing share, or else of its last share.
+        for wait in waits:
+            result = wait()
+            if result.reason:
+                break
+        yield result
 
 
 def _size(case: Case) -> int:
@@ -214,13 +227,13 @@ def _announce_first(failed: Mark) -> None:
         announce(line.text)
 
 
-def _lines(mark: Mark) -> Iterator[Line]:
-    if not mark.reason:
-        yield Line(grade_files.heading(mark), "good")
+def _lines(result: Mark) -> Iterator[Line]:
+    if not result.reason:
+        yield Line(grade_files.heading(result), "good")
         return
-    yield Line(f"{grade_files.heading(mark)}, seed {mark.seed}", "bad")
-    yield Line(f"          {mark.reason}")
-    yield Line(f"          {mark.command}", "command")
+    yield Line(f"{grade_files.heading(result)}, seed {result.seed}", "bad")
+    yield Line(f"          {result.reason}")
+    yield Line(f"          {result.command}", "command")
 
 
 def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:

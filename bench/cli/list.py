@@ -63,8 +63,8 @@ class Kind(click.Choice):  # type: ignore[type-arg]  # It is not generic in clic
             if catalogue.bundled(value):
                 hint = f" Did you mean `splitbrain list bugs {value}` or `splitbrain list options {value}`?"
             else:
-                meant = closest(value, KINDS, LISTS)
-                hint = f" Did you mean `splitbrain list {meant}`?" if meant else ""
+                suggestion = closest(value, KINDS, LISTS)
+                hint = f" Did you mean `splitbrain list {suggestion}`?" if suggestion else ""
             self.fail(f"{value!r} is not one of {', '.join(KINDS)}.{hint}", param, ctx)
         return value
 
@@ -126,7 +126,7 @@ def overview() -> list[Document]:
 
 def names(kind: str) -> list[Document]:
     """Show the names of one kind with their summaries, and return them as items."""
-    tables = {each.__name__: each for each in (workloads, models, levels, checkers)}
+    tables = {table.__name__: table for table in (workloads, models, levels, checkers)}
     rows = list(tables[kind]())
     if kind != "models":
         return shown(rows)
@@ -161,7 +161,9 @@ def systems() -> list[Document]:
 def _origin(name: str) -> str:
     if name in catalogue.SYSTEMS:
         return "teaching"
-    return "database" if name in DATABASES else "maelstrom" if name in catalogue.PROGRAMS else "installed"
+    if name in DATABASES:
+        return "database"
+    return "maelstrom" if name in catalogue.PROGRAMS else "installed"
 
 
 def options(name: str) -> list[Document]:

@@ -24,17 +24,23 @@ def duration(text: str) -> int:
 
 def number(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
     """Declare an integer option with the minimum `low`."""
-    shown = default is not None
+    has_default = default is not None
     return click.option(
-        name, cls=Option, type=click.IntRange(min=low), metavar="N", default=default, show_default=shown, help=help
+        name,
+        cls=Option,
+        type=click.IntRange(min=low),
+        metavar="N",
+        default=default,
+        show_default=has_default,
+        help=help,
     )
 
 
 def length(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:
     """Declare a duration option, whose value is in nanoseconds."""
-    shown = default is not None
+    has_default = default is not None
     convert = _duration_or_zero if may_be_zero else duration
-    return click.option(name, type=convert, metavar="TIME", default=default, show_default=shown, help=help)
+    return click.option(name, type=convert, metavar="TIME", default=default, show_default=has_default, help=help)
 
 
 def _duration_or_zero(text: str) -> int:

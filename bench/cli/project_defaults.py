@@ -1,4 +1,8 @@
-"""Turns `[tool.splitbrain]` into the defaults of a command. Its keys are flags without the dashes."""
+"""Turns `[tool.splitbrain]` into the defaults of a command. Its keys are flags without the dashes.
+
+`run` and `campaign` use all keys of this main table, and other commands only the shared ones, such as `runs-dir`. A
+command's own table, such as `[tool.splitbrain.check]`, overrides the main table, and the command line overrides both.
+"""
 
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -40,6 +44,7 @@ def defaults_for(
         main = {key: value for key, value in main.items() if key in SHARED}
     if name == "run":
         main.pop("for", None)  # In the main table this sets a campaign's duration. It predates `run --for`.
+
     applicable = {key: value for key, value in {**main, **own}.items() if key in options}
     applied = _not_overridden(applicable, options, name, arguments)
     defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in applied.items()}
@@ -113,6 +118,7 @@ def _value(option: click.Parameter, key: str, value: Any, path: str) -> object:
         raise UsageError(
             f"{path}: {key} is {str(value).lower()}: expected the value that would follow --{key}, in quotes"
         )
+
     words = [str(each) for each in (value if isinstance(value, list) else [value])]
     words = words if option.multiple else [",".join(words)]
     words = [_from_folder(os.path.dirname(path), option, word) for word in words]

@@ -36,11 +36,13 @@ def recorded_here(directory: Path) -> StoredTest:
     recorded = read_recorded(directory)
     if not may_load():
         return recorded
-    test, paths = recorded.test, recorded.provenance.paths
+    test = recorded.test
+    paths = recorded.provenance.paths
     _restore_python_path(recorded.provenance.python_path)
     origin = original_directory(paths, directory)
     if origin is None:
         return recorded
+
     moved = replace(
         test,
         system=_name_here(test.system, origin, paths),
@@ -94,11 +96,14 @@ def repeated(test: Test, path: Path, allowance: TimeBudget, progress: Callable[[
 
 def with_present_command(results: Results, directory: Path) -> Results:
     """Adjust the reproduction command to work here, and qualify its description if project files have changed."""
-    record, recorded = results.record, recorded_here(directory)
+    record = results.record
+    recorded = recorded_here(directory)
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
-    command, promise = _command(record.command, recorded, directory), record.again
-    if changed := changed_files(recorded.provenance.files, hashes(recorded.test)) + changed_inputs(recorded.provenance):
+    command = _command(record.command, recorded, directory)
+    promise = record.again
+    changed = changed_files(recorded.provenance.files, hashes(recorded.test)) + changed_inputs(recorded.provenance)
+    if changed:
         promise = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
     return replace(results, record=replace(record, command=command, again=promise))
 

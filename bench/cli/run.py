@@ -107,11 +107,13 @@ def command(
         raise UsageError(f"{system} is a campaign file: use `splitbrain campaign {shell.quote(system)}`")
     if not seeds and not time_limit:
         seeds = SEARCHED if until_failure else 1
+
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
     elif note := runtime_kind_for(test).machine_note():
         announce(f"note: {note}")
+
     seed_note = " (chosen at random)" if seed is None else ""
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(
@@ -120,20 +122,26 @@ def command(
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds, until_failure, time_limit)
+    return _run_series(requested.job(test), series, seed_note, shrink_seconds, junit)
+
+
+def _run_series(job: Job, series: Series, seed_note: str, shrink_seconds: float, junit: Path | None) -> Output:
+    """Run several seeds, explain the failure that `--until-failure` found, and print the totals."""
     keep_failing(lambda: series.has_failed or series.tally.failures)
-    last_failure = run_many(requested.job(test), series, seed_note)
+    last_failure = run_many(job, series, seed_note)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
         with VerdictGuard("its explanation") as guard:
             series.introduce(series.failure)
             directory = Path(series.failure.directory)
-            failure = explain_run(directory, shrink_seconds, events=False, result=last_failure)[1]()
+            _, build_document = explain_run(directory, shrink_seconds, events=False, result=last_failure)
+            failure = build_document()
         if guard.notes:
             show([*row_lines(replace(series.failure, warnings=guard.notes))])
     with INTERRUPTS.held():
         interrupted = series.failure is None and not series.is_complete
         show([last_line(series.tally, series.seconds, interrupted=interrupted)])
-        stored = junit is None or written(junit, partial(_junit, test.system, series.tally, interrupted))
+        stored = junit is None or written(junit, partial(_junit, job.test.system, series.tally, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
 
@@ -147,9 +155,9 @@ def _announce_services(test: Test) -> None:
 
 def _junit(name: str, tally: Tally, interrupted: bool) -> str:
     """Render JUnit XML. Unlike in a campaign, even one inconclusive run prevents a pass."""
-    causes = causes_of(tally, _place_of)
-    objection = "a run was inconclusive" if any(cause.is_inconclusive for cause in causes) else ""
-    return junit_of(name, Triage(tally, causes, objection=objection), interrupted=interrupted)
+    groups = causes_of(tally, _place_of)
+    reason = "a run was inconclusive" if any(group.is_inconclusive for group in groups) else ""
+    return junit_of(name, Triage(tally, groups, objection=reason), interrupted=interrupted)
 
 
 def _place_of(row: ResultRow) -> Path | None:

@@ -47,8 +47,10 @@ class RunOptions:
             fields["faults"] = _merged_faults(fields["faults"])
         if "include" in fields:
             fields["include"] = ",".join(fields["include"])
+
         options = fields.pop("options", ())
-        options += () if self.availability is None else (f"availability={self.availability}",)
+        if self.availability is not None:
+            options += (f"availability={self.availability}",)
         pairs = tuple(sorted(_pair(text) for text in options))
         tested = catalogue.system(system, fields.get("world"), fields.get("workload"), pairs)
         programs = (tested.program,) if tested.database is None else tuple(programs_of(tested.database))
@@ -121,6 +123,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         return length(*flags, help=option.help)
     if option.convert is arguments.flag:
         return click.option(*flags, is_flag=True, help=option.help)
+
     choice = former_names.Mode() if option.convert is arguments.mode else click.Choice(option.choices)
     return click.option(
         *flags,

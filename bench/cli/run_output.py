@@ -53,7 +53,7 @@ def run_and_show(
     shrink_seconds: float = 0.0,
     latest_in: Path | None = None,
 ) -> RunResult:
-    """Run a test, save it in `place`, and print the result.
+    """Run a test, save it in `directory`, and print the result.
 
     The `latest` link in `latest_in` is updated before shrinking, which can be slow. With `-v`, the verdict is printed
     as soon as it is known. Otherwise only a simulated failure is announced early. Once there is a verdict, neither
@@ -65,7 +65,7 @@ def run_and_show(
 
     keep_failing(lambda: any(each.found_by for each in reported))
 
-    def tell(result: RunResult) -> None:
+    def on_result(result: RunResult) -> None:
         if not reported and verbose:
             try:
                 with progress.silent():
@@ -86,7 +86,7 @@ def run_and_show(
                 progress,
                 budget,
                 pcap,
-                tell=tell,
+                tell=on_result,
                 keep_data=keep_data,
                 recording=recording,
                 trials=not shrink_seconds,
@@ -94,7 +94,8 @@ def run_and_show(
         except KeyboardInterrupt:
             if not reported:
                 raise
-            result, shrink_seconds = reported[-1], 0.0
+            result = reported[-1]
+            shrink_seconds = 0.0
         if latest_in is not None:
             with INTERRUPTS.held():
                 link_latest(latest_in, result.directory)
@@ -106,6 +107,7 @@ def run_and_show(
             remarks += kept_second_failures(result.directory)
     if write_errors:
         raise write_errors[0]
+
     with suppress(KeyboardInterrupt):
         results = results_of(result.record, result.history, result.verdicts)
         remarks += (*_losses(result), *stale_read_hint(test, results.violation))
@@ -126,8 +128,9 @@ def brief(
     warnings: Sequence[str] = (),
 ) -> list[Line]:
     """Return the default output of a run: key events, warnings, one verdict, and two commands."""
-    record, shown = results.record, smallest or results
-    violation = shown.violation
+    record = results.record
+    explained = smallest or results
+    violation = explained.violation
     verdict = digest.verdict_line(record, violation)
     ignored = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
@@ -135,22 +138,23 @@ def brief(
         text = f"{verdict.text} [{name}]" if name else verdict.text
         return [*ignored, Line(f"{text} ({digest.subject(record)})", verdict.tone, verdict=True)]
 
-    lines = [] if violation is None else digest.counterexample(shown.record, violation, table_width())
-    lines += [Line("")] if lines else []
+    lines = [] if violation is None else digest.counterexample(explained.record, violation, table_width())
+    if lines:
+        lines.append(Line(""))
     for warning in (*record.warnings, *warnings):
         if warning not in (*record.ignored, *(caveat.text for caveat in record.caveats)):
             lines.append(Line(f"warning: {sanitize_text(warning, 1_000)}", "unsure"))
     lines += (*ignored, *remarks)
     lines += digest.pass_lines(record, results.operations) if record.grade == "valid" else [verdict]
-    is_shrunk = shown.size != results.size
+    is_shrunk = explained.size != results.size
     if violation is not None:
-        lines += digest.failure_facts(shown.record, violation)
+        lines += digest.failure_facts(explained.record, violation)
         if is_shrunk:
-            lines.append(digest.shrinking_line(shown.size, results.size, violation, results.violation))
+            lines.append(digest.shrinking_line(explained.size, results.size, violation, results.violation))
     lines += (Line(f"  {line.text}") for line in advice_lines(record, directory))
     if directory is not None and (directory / REPORT).exists():
         lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
-    return lines + digest.again_lines(shown.record if is_shrunk else record)
+    return lines + digest.again_lines(explained.record if is_shrunk else record)
 
 
 def failure_notice(seed: int, found_by: Sequence[str]) -> str:
@@ -184,7 +188,9 @@ def shrunk(
     """Shrink a failed run. Return the shrunk run, if any, and notes for the user if shrinking did not finish."""
     from ..shrinking.stored_run import shrink_and_save  # Valid runs do not need this import.
 
-    small, finished, investigation = None, False, Investigation(allowance, progress)
+    small = None
+    finished = False
+    investigation = Investigation(allowance, progress)
     with VerdictGuard("shrinking") as guard:
         try:
             small, finished = shrink_and_save(result, directory, investigation, jobs())

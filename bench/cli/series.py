@@ -55,6 +55,7 @@ class Series:
         self._begun = monotonic()
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
+        """The number of runs that failed (True), and that neither failed nor passed (False)."""
         self._unlisted = 0
         self.runs = runs
         self.until_failure = until_failure
@@ -96,11 +97,12 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
             self._foretold = row
-            is_repeated = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
+            will_rerun = is_certain(row) and isinstance(row.effort, SearchCost) and row.effort.kind != "drawn"
             is_brief = is_certain(row) and not self._verbose
             notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
-            for text in (notice, *[REPEATS] * is_repeated):
-                announce(text)
+            announce(notice)
+            if will_rerun:
+                announce(REPEATS)
 
     def close(self) -> None:
         """Print the results that are still buffered behind an unfinished run, and then the totals."""
@@ -145,17 +147,20 @@ class Series:
             self.failure = row
         if row.directory and (failed or not self._unpassed[True]):
             link_latest(self.runs, Path(row.directory))
-        self._unpassed[failed] += not row.passed
+        if not row.passed:
+            self._unpassed[failed] += 1
         if self._verbose:
             listed = not (self.until_failure and row.passed)
         else:
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
-            self._unlisted += not (row.passed or explained or listed or row.is_doubted)
-        is_foretold = self._foretold is not None and self._foretold.number == row.number
+            if not (row.passed or explained or listed or row.is_doubted):
+                self._unlisted += 1
+
+        is_announced = self._foretold is not None and self._foretold.number == row.number
         if listed or row.is_doubted:
             self._print(list(row_lines(row)))
-        elif row is self.failure and not is_foretold:  # Its trace follows after shrinking, which takes seconds.
+        elif row is self.failure and not is_announced:  # Its trace follows after shrinking, which takes seconds.
             announce(failure_notice(row.seed, row.found_by))
 
     def _print(self, lines: list[Line]) -> None:

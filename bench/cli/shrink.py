@@ -84,6 +84,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         if emit_test is not None:
             raise UsageError(f"--emit-test: {shown_path(path)} was not simulated, so a test cannot reproduce it")
         return _history(path, test, runs_dir, budget)
+
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
         before = repeated(test, path, investigation.allowance, progress)
@@ -94,26 +95,21 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         keep_failing(lambda: before.found_by)
         if before.was_stopped:
             raise KeyboardInterrupt
-        tell = _teller(progress)
-        tell(before)
+        on_result = _teller(progress)
+        on_result(before)
         shrinking = Shrinking(before, path, investigation)
-        shrunk = shrinking.search(jobs(), tell)
+        shrunk = shrinking.search(jobs(), on_result)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
             shrinking.smallest = renumbered(shrunk.result, investigation)
+
     target = run_path(runs_dir, CAMPAIGN, shrinking.smallest.test)
     if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
         result = replace(before, directory=path)
     elif shrunk.interrupted or shrinking.smallest.interrupted:
         result = _stored(shrinking, target)
     else:
-        again = shrinking.recording(target, minimal=shrunk.minimal)
-        label = "rerunning the shrunk run (Ctrl-C keeps it)"
-        rerun = partial(run_and_show, shrinking.smallest.test, target, label, budget=budget, recording=again)
-        saved = investigation.save(shrinking.smallest, rerun)
-        if isinstance(saved, NotSaved):
-            show([Line("The rerun had a different result. The shrunk run that failed:")])
-            saved = _stored(shrinking, target)
-        result = saved
+        result = _rerun_and_save(shrinking, investigation, target, budget, minimal=shrunk.minimal)
+
     original = shrinking.checkpoint.original or before.test
     if result.directory is not None and result.directory != path:
         keep_original(original, result.directory)
@@ -135,13 +131,27 @@ def _teller(progress: Reporter) -> Callable[[RunResult], None]:
     """Return a callback that announces each new size while a run of external servers is shrunk."""
     announced: set[str] = set()
 
-    def tell(result: RunResult) -> None:
+    def on_result(result: RunResult) -> None:
         if runtime_kind_for(result.test).costly and (size := _progress(result)) not in announced:
             announced.add(size)
             with progress.silent():
                 announce(size)
 
-    return tell
+    return on_result
+
+
+def _rerun_and_save(
+    shrinking: Shrinking, investigation: Investigation, directory: Path, budget: Budget, *, minimal: bool
+) -> RunResult:
+    """Rerun the smallest run to record its logs and trace, and print it."""
+    recording = shrinking.recording(directory, minimal=minimal)
+    label = "rerunning the shrunk run (Ctrl-C keeps it)"
+    rerun = partial(run_and_show, shrinking.smallest.test, directory, label, budget=budget, recording=recording)
+    saved = investigation.save(shrinking.smallest, rerun)
+    if isinstance(saved, NotSaved):
+        show([Line("The rerun had a different result. The shrunk run that failed:")])
+        return _stored(shrinking, directory)
+    return saved
 
 
 def _stored(shrinking: Shrinking, directory: Path) -> RunResult:
@@ -158,6 +168,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     with reporter(f"shrinking the history of {test.system}") as progress:
         progress(Progress("judging", 0, len(history)))
         *_, checked = check_in_stages(history, workload.checkers, budget, requested=True)
+
     small = smallest(checked.verdicts)
     if small is None:
         reasons = "; ".join(verdict.reason for verdict in checked.verdicts)
@@ -178,14 +189,16 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
 
 def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
-    operations, faults = pluralize(len(result.history), "operation"), pluralize(result.record.faults_begun, "fault")
+    operations = pluralize(len(result.history), "operation")
+    faults = pluralize(result.record.faults_begun, "fault")
     length = pluralize(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
     return f"it fails with {operations} and {faults} in {length}"
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
     """Summarize the size reduction and the number of shrink attempts."""
-    small, recorded = size_of(after), size_of(before)
+    small = size_of(after)
+    recorded = size_of(before)
     return f"{'Not shrunk' if small == recorded else shrinkage(small, recorded)}, after {pluralize(runs, 'run')}"
 
 

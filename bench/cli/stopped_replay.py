@@ -22,9 +22,9 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
     folder = beside.with_name(f"{beside.name}-at-{time / SECOND:.9f}".rstrip("0").rstrip(".") + "s")
     with reporter(label) as progress:
         snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), time, folder, progress, pcap=pcap)
-    before = {each.index: each for each in RunObservation.stored(recorded).operations}
-    succeeded = [each for each in snapshot.history.operations if each.outcome == "ok"]
-    is_same = all(before.get(each.index) == each for each in succeeded)
+    before = {operation.index: operation for operation in RunObservation.stored(recorded).operations}
+    succeeded = [operation for operation in snapshot.history.operations if operation.outcome == "ok"]
+    is_same = all(before.get(operation.index) == operation for operation in succeeded)
     show(list(_lines(snapshot, folder, time, is_same=is_same)))
     return 0, lambda: {
         "kind": "snapshot",
@@ -32,13 +32,15 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
         "same": is_same,
         "t": snapshot.time / SECOND,
         "folder": shown_path(folder),
-        "cores": [{"node": it.server, "program": it.program, "core": shown_path(it.path)} for it in snapshot.cores],
+        "cores": [
+            {"node": core.server, "program": core.program, "core": shown_path(core.path)} for core in snapshot.cores
+        ],
         "warnings": snapshot.warnings,
     }
 
 
 def _lines(snapshot: Snapshot, folder: Path, requested_time: int, *, is_same: bool) -> Iterator[Line]:
-    why = ", when the servers had recovered from the faults" * (snapshot.time > requested_time)
+    why = ", when the servers had recovered from the faults" if snapshot.time > requested_time else ""
     yield Line(f"Stopped at {TimeFormat(digits=4).at(snapshot.time)}{why}.", "strong", verdict=True)
     if not is_same:
         yield Line(

@@ -131,9 +131,9 @@ class Reporter:
         self._status.clear()
 
     def _go(self) -> None:
-        every, slowest = self._intervals
-        while not self._over.wait(every):
-            every = min(every * 1.5, slowest)
+        interval, max_interval = self._intervals
+        while not self._over.wait(interval):
+            interval = min(interval * 1.5, max_interval)
             if self._progress is not None:
                 with self._lock, suppress(OSError):
                     self._status.say(f"{self.label}: {self._words(self._progress)}")
@@ -144,11 +144,11 @@ class Reporter:
                 f"{pluralize(progress.operations, 'operation')}, {RUNNING[progress.phase]}, "
                 f"{progress.now / SECOND:.1f} s into the run"
             )
-        of = f", {pluralize(progress.operations, 'operation')}" if progress.operations else ""
+        operations = f", {pluralize(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
         seconds = time.monotonic() - self._since
         phase = "checking" if progress.phase == "judging" else progress.phase
-        return f"{phase}{of}{f', {seconds:.0f} s elapsed' if seconds >= 1 else ''}{waits}"
+        return f"{phase}{operations}{f', {seconds:.0f} s elapsed' if seconds >= 1 else ''}{waits}"
 
 
 @contextmanager
@@ -185,8 +185,8 @@ def show(lines: Sequence[Line]) -> None:
     from rich.console import Console  # This import takes as long as a small check.
 
     console = Console(highlight=False, soft_wrap=True)
-    shown = [part for line in safe for part in folded(line)] if console.is_terminal else safe
-    console.print(paint(shown), soft_wrap=True)
+    wrapped = [part for line in safe for part in folded(line)] if console.is_terminal else safe
+    console.print(paint(wrapped), soft_wrap=True)
 
 
 def _is_usual_terminal() -> bool:

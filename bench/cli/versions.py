@@ -60,30 +60,33 @@ def command(
     """
     path = find_run(recorded, runs_dir)
     tests = _tests(read_recorded(path).test, binaries, program)
-    wanted, plan = _failed_checks(path), read_plan(path)
+    checks = _failed_checks(path)
+    plan = read_plan(path)
     tallies = [Tally(label) for label in tests]
     with suppress(KeyboardInterrupt):
-        for turn, tally in product(range(1, runs + 1), tallies):
+        for attempt, tally in product(range(1, runs + 1), tallies):
             test = tests[tally.label]
             recording = Recording(plan, command_of(test))
             try:
                 result = run(test, run_path(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
             except ContractError as error:
-                if turn == 1:
+                if attempt == 1:
                     raise ContractError(f"{tally.label}: {error}") from None
                 tally.others["did not start"] += 1
                 continue
             record = result.record
-            tally.add(record.grade, result.found_by, wanted, result.directory)
+            tally.add(record.grade, result.found_by, checks, result.directory)
             click.echo(
-                printable(f"{tally.label}, run {turn} of {runs}: {verdict_name(record.grade)}, {record.sentence:.110}"),
+                printable(
+                    f"{tally.label}, run {attempt} of {runs}: {verdict_name(record.grade)}, {record.sentence:.110}"
+                ),
                 err=True,
             )
             if result.was_stopped:
                 break
     show(
         [
-            Line(f"Runs that failed the check {' or '.join(wanted)}:"),
+            Line(f"Runs that failed the check {' or '.join(checks)}:"),
             *(Line(f"  {tally}", "strong") for tally in tallies),
             *map(Line, comparisons(tallies)),
             *(Line(f"A failed run of {each.label}: {shown_path(each.example)}") for each in tallies if each.example),
@@ -103,6 +106,7 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
         )
     if test.upgrade:
         raise UsageError("the run already uses two versions: use `splitbrain run` with a different --upgrade OLD:NEW")
+
     name = name or next((each for each in programs if each == test.system), next(iter(programs)))
     if name not in programs:
         raise UsageError(f"--program: {test.system} has no program {name!r}: choose from {', '.join(programs)}")

@@ -48,29 +48,29 @@ class Option(Struct, frozen=True):
     usual: object = None
 
 
-def unchanged(_: str, given: Any) -> Any:
+def unchanged(_: str, argument: Any) -> Any:
     """Accept any value. Used for names that are validated when the test runs."""
-    return given
+    return argument
 
 
-def mode(_: str, given: Any) -> str:
-    return world_of(given)
+def mode(_: str, argument: Any) -> str:
+    return world_of(argument)
 
 
-def system_name(_: str, given: object) -> str:
-    if isinstance(given, str):
-        return public(given)
-    if isinstance(given, System):
-        return _place_of(given, "system")
-    raise argument_error("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
+def system_name(_: str, argument: object) -> str:
+    if isinstance(argument, str):
+        return public(argument)
+    if isinstance(argument, System):
+        return _place_of(argument, "system")
+    raise argument_error("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", argument)
 
 
-def workload_name(_: str, given: object) -> str | None:
-    if given is None or isinstance(given, str):
-        return given
-    if isinstance(given, Workload):
-        return _place_of(given, "workload")
-    raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
+def workload_name(_: str, argument: object) -> str | None:
+    if argument is None or isinstance(argument, str):
+        return argument
+    if isinstance(argument, Workload):
+        return _place_of(argument, "workload")
+    raise argument_error("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", argument)
 
 
 def _place_of(target: System | Workload, what: str) -> str:
@@ -100,64 +100,70 @@ _places: Final[dict[int, str]] = {}
 """Caches references by object `id`. Searching all modules takes a tenth of a short test's time."""
 
 
-def bug_name(_: str, given: object) -> str | None:
-    if given is None or isinstance(given, str):
-        return given
-    if isinstance(given, Bug):
-        return given.name
-    raise argument_error("bug must be a name from `splitbrain list bugs`", given)
+def bug_name(_: str, argument: object) -> str | None:
+    if argument is None or isinstance(argument, str):
+        return argument
+    if isinstance(argument, Bug):
+        return argument.name
+    raise argument_error("bug must be a name from `splitbrain list bugs`", argument)
 
 
-def upgrade(name: str, given: object) -> str:
-    if not isinstance(given, str):
-        raise argument_error(f"{name} must be a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
-    return _text(name, given)
+def upgrade(name: str, argument: object) -> str:
+    if not isinstance(argument, str):
+        raise argument_error(
+            f"{name} must be a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", argument
+        )
+    return _text(name, argument)
 
 
-def file_patterns(name: str, given: object) -> str:
+def file_patterns(name: str, argument: object) -> str:
     """Join patterns with commas. Absolute paths become relative, so that they also work in a bundle."""
-    patterns = given.split(",") if isinstance(given, str) else [given] if isinstance(given, os.PathLike) else given
+    patterns: object = argument
+    if isinstance(argument, str):
+        patterns = argument.split(",")
+    elif isinstance(argument, os.PathLike):
+        patterns = [argument]
     if not isinstance(patterns, list | tuple) or not all(isinstance(each, str | os.PathLike) for each in patterns):
         raise argument_error(
-            f"{name} must be a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given
+            f"{name} must be a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", argument
         )
     return ",".join(os.path.relpath(each) if os.path.isabs(each) else os.fspath(each) for each in patterns)
 
 
-def fault_names(name: str, given: object) -> str:
-    if isinstance(given, str | os.PathLike):
-        return _text(name, os.fspath(given))
-    if isinstance(given, list | tuple | Set) and all(isinstance(each, str) for each in given):
-        return ",".join(sorted(given) if isinstance(given, Set) else given) or "none"
+def fault_names(name: str, argument: object) -> str:
+    if isinstance(argument, str | os.PathLike):
+        return _text(name, os.fspath(argument))
+    if isinstance(argument, list | tuple | Set) and all(isinstance(each, str) for each in argument):
+        return ",".join(sorted(argument) if isinstance(argument, Set) else argument) or "none"
     raise argument_error(
-        "faults must be 'swarm', 'none', a list of fault names or splitbrain.Fault objects, or a file", given
+        "faults must be 'swarm', 'none', a list of fault names or splitbrain.Fault objects, or a file", argument
     )
 
 
-def is_plan(given: object) -> bool:
+def is_plan(argument: object) -> bool:
     """Return whether `faults` was passed as Fault objects instead of names."""
-    return any(isinstance(each, Fault) for each in (given if isinstance(given, list | tuple) else (given,)))
+    return any(isinstance(each, Fault) for each in (argument if isinstance(argument, list | tuple) else (argument,)))
 
 
-def schedule(_: str, given: object) -> tuple[Fault, ...]:
+def schedule(_: str, argument: object) -> tuple[Fault, ...]:
     """Validate faults, and use the position as the `unit` of each fault that has none."""
-    if isinstance(given, str | os.PathLike):
-        raise UsageError(f"schedule must be a list of splitbrain.Fault: to load a file, pass faults={given!r}")
-    faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
+    if isinstance(argument, str | os.PathLike):
+        raise UsageError(f"schedule must be a list of splitbrain.Fault: to load a file, pass faults={argument!r}")
+    faults = tuple(argument) if isinstance(argument, Iterable) and not isinstance(argument, Mapping) else (argument,)
     for fault in faults:
         if not isinstance(fault, Fault):
             raise argument_error("schedule must be a list of splitbrain.Fault", fault)
     return tuple(replace(each, unit=at) if each.unit == UNNUMBERED else each for at, each in enumerate(faults))
 
 
-def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
+def pairs(name: str, argument: object) -> tuple[tuple[str, str], ...]:
     """Convert a mapping, pairs, or strings such as `reads=serializable` to (name, value) pairs."""
-    if isinstance(given, Mapping):
-        return tuple(sorted((_text(name, str(key)), _text(name, str(value))) for key, value in given.items()))
-    each: Any = (given,) if isinstance(given, str) or not isinstance(given, Iterable) else given
-    pairs = [tuple(one.split("=", 1)) if isinstance(one, str) else tuple(one) for one in each]
+    if isinstance(argument, Mapping):
+        return tuple(sorted((_text(name, str(key)), _text(name, str(value))) for key, value in argument.items()))
+    items: Any = (argument,) if isinstance(argument, str) or not isinstance(argument, Iterable) else argument
+    pairs = [tuple(item.split("=", 1)) if isinstance(item, str) else tuple(item) for item in items]
     if any(len(pair) != 2 for pair in pairs):
-        raise UsageError(f"options and binaries must be name-value pairs, as in {{'name': 'value'}}, not {given!r}")
+        raise UsageError(f"options and binaries must be name-value pairs, as in {{'name': 'value'}}, not {argument!r}")
     return tuple((_text(name, str(key)), _text(name, str(value))) for key, value in pairs)
 
 
@@ -168,67 +174,69 @@ def _text(name: str, text: str) -> str:
     return text
 
 
-def requests(_: str, given: object) -> tuple[Request, ...]:
+def requests(_: str, argument: object) -> tuple[Request, ...]:
     """Convert Request objects or their JSON form."""
-    each = given if isinstance(given, Iterable) and not isinstance(given, str | Mapping) else (given,)
-    return tuple(chosen(position, request) for position, request in enumerate(each))
+    items = argument if isinstance(argument, Iterable) and not isinstance(argument, str | Mapping) else (argument,)
+    return tuple(chosen(position, request) for position, request in enumerate(items))
 
 
-def trace(_: str, given: object) -> tuple[str, ...]:
+def trace(_: str, argument: object) -> tuple[str, ...]:
     """Validate and normalize a trace, with one string per move."""
-    if isinstance(given, str) or not isinstance(given, Iterable):
-        raise argument_error("trace must be a list of strings, as written by `splitbrain explore --emit-test`", given)
-    return tuple(map(str, parse(given)))
+    if isinstance(argument, str) or not isinstance(argument, Iterable):
+        raise argument_error(
+            "trace must be a list of strings, as written by `splitbrain explore --emit-test`", argument
+        )
+    return tuple(map(str, parse(argument)))
 
 
-def remote(_: str, given: object) -> Remote | None:
-    if given is None or isinstance(given, Remote):
-        return given
-    hosts = (given,) if isinstance(given, str) else given
+def remote(_: str, argument: object) -> Remote | None:
+    if argument is None or isinstance(argument, Remote):
+        return argument
+    hosts = (argument,) if isinstance(argument, str) else argument
     if isinstance(hosts, list | tuple) and all(isinstance(host, str) for host in hosts):
         return Remote(hosts=tuple(hosts))
-    raise argument_error("remote must be a list of hosts, as in ['user@host:22']", given)
+    raise argument_error("remote must be a list of hosts, as in ['user@host:22']", argument)
 
 
-def probe(_: str, given: object) -> Probe | None:
-    if given is None or isinstance(given, Probe):
-        return given
-    raise argument_error("probe is set by the command `splitbrain probe`", given)
+def probe(_: str, argument: object) -> Probe | None:
+    if argument is None or isinstance(argument, Probe):
+        return argument
+    raise argument_error("probe is set by the command `splitbrain probe`", argument)
 
 
-def plan(_: str, given: object) -> Plan | None:
-    if given is None or isinstance(given, Plan):
-        return given
-    raise argument_error("plan must be the `plan` of an earlier result; pass a list of faults as `faults`", given)
+def plan(_: str, argument: object) -> Plan | None:
+    if argument is None or isinstance(argument, Plan):
+        return argument
+    raise argument_error("plan must be the `plan` of an earlier result; pass a list of faults as `faults`", argument)
 
 
-def flag(name: str, given: object) -> bool:
-    if given in (True, False):
-        return bool(given)
-    raise argument_error(f"{name} must be True or False", given)
+def flag(name: str, argument: object) -> bool:
+    if argument in (True, False):
+        return bool(argument)
+    raise argument_error(f"{name} must be True or False", argument)
 
 
-def count(name: str, given: Any) -> int:
+def count(name: str, argument: Any) -> int:
     """A whole number, at least 1."""
-    return _number(name, given, 1)
+    return _number(name, argument, 1)
 
 
-def seed(name: str, given: Any) -> int:
+def seed(name: str, argument: Any) -> int:
     """A whole number, at least 0."""
-    return _number(name, given, 0)
+    return _number(name, argument, 0)
 
 
-def planner(name: str, given: Any) -> int:
+def planner(name: str, argument: Any) -> int:
     """Validate a planner version against the latest that this release supports."""
-    version = _number(name, given, 1)
+    version = _number(name, argument, 1)
     if version > PLANNER:
         raise UsageError(f"{name} is {version}, but the latest version here is {PLANNER}: use a newer Splitbrain")
     return version
 
 
-def duration(name: str, given: object) -> int:
+def duration(name: str, argument: object) -> int:
     """Nanoseconds, more than 0."""
-    length = length_of(name, given)
+    length = length_of(name, argument)
     if not length:
         raise UsageError(f'{name} is 0: expected a positive duration, such as "3s"')
     return length

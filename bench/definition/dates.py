@@ -18,13 +18,13 @@ def usual_date() -> str:
     return checked_date("SPLITBRAIN_DATE", os.environ.get("SPLITBRAIN_DATE") or tomorrow)
 
 
-def checked_date(name: str, given: object) -> str:
+def checked_date(name: str, argument: object) -> str:
     """Validate the date option `name`, and return its stored form. Raises UsageError."""
-    if given == SEEDED:
+    if argument == SEEDED:
         return SEEDED
     with suppress(ValueError):
-        if (day := date.fromisoformat(str(given))).year in YEARS:
+        if (day := date.fromisoformat(str(argument))).year in YEARS:
             return day.isoformat()
     raise UsageError(
-        f"{name} is {given!r}: expected a date from {YEARS[0]} to {YEARS[-1]} as in 2030-01-31, or {SEEDED}"
+        f"{name} is {argument!r}: expected a date from {YEARS[0]} to {YEARS[-1]} as in 2030-01-31, or {SEEDED}"
     )

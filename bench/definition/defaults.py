@@ -54,19 +54,26 @@ def defaults_of(
             world = tested.world
         if world not in (None, "simulated") and tested.processes is not None:
             tested = tested.processes
-        usual_world = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
-        return {
+        default_mode = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
+        defaults: dict[str, object] = {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
-            "world": RUNNING if tested.cluster else usual_world,
+            "world": RUNNING if tested.cluster else default_mode,
             "network": _network(tested.database, world) if tested.database else GENERAL["network"],
             "servers": tested.servers,
-            **(REAL_TIME if world not in (None, "simulated") else {}),
-            **tested.defaults,
-            **(_slower(tested.defaults) if tested.database and world == "simulated" else {}),
-            **({"date": date} if tested.database and world == "simulated" and not catalogue.bundled(system) else {}),
-            **(impatient(workload) if speaks(system) else {}),
         }
+
+        # Each step overrides the earlier ones.
+        if world not in (None, "simulated"):
+            defaults.update(REAL_TIME)
+        defaults.update(tested.defaults)
+        if tested.database and world == "simulated":
+            defaults.update(_slower(tested.defaults))
+            if not catalogue.bundled(system):
+                defaults["date"] = date
+        if speaks(system):
+            defaults.update(impatient(workload))
+        return defaults
     return {**GENERAL, "workload": None}
 
 
@@ -74,8 +81,8 @@ def _slower(defaults: Mapping[str, int]) -> Mapping[str, int]:
     return {"rate": min(defaults["rate"], SIMULATED_RATE)} if "rate" in defaults else {}
 
 
-def _network(database: Database, world: str | None) -> str:
-    if world == "remote":
+def _network(database: Database, mode: str | None) -> str:
+    if mode == "remote":
         return "nftables"
     return "proxies" if database.shares_memory else AUTO
 

@@ -11,19 +11,20 @@ from splitbrain.support.units import SECOND, length_of
 from .generators import Request
 
 
-def chosen(position: int, given: object) -> Request:
+def chosen(position: int, argument: object) -> Request:
     """Validate a Request or its JSON mapping, and normalize its values as in histories.
 
     Raises UsageError that names the `position` of a request with invalid fields.
     """
-    request = given
-    if isinstance(given, Mapping):
+    request = argument
+    if isinstance(argument, Mapping):
         try:
-            request = Request(**given)
+            request = Request(**argument)
         except TypeError as error:
             raise UsageError(f"request {position}: {str(error).partition(') ')[2] or error}") from None
     if not isinstance(request, Request):
-        raise argument_error("requests must be a list of splitbrain.Request", given)
+        raise argument_error("requests must be a list of splitbrain.Request", argument)
+
     try:
         request = replace(request, key=to_key(request.key), input=to_value(request.input))
         if request.at is not None and type(request.at) is not int:

@@ -52,7 +52,9 @@ def parse_host(text: str) -> Host:
     if not colon:
         name, port = address, str(SSH)
     number = int(port) if port.isascii() and port.isdigit() else 0
-    if not name or (at and not user) or not 0 < number < 1 << 16 or set(text) & set(" \t/[],") or ":" in name:
+    has_empty_part = not name or (at and not user)
+    has_invalid_character = set(text) & set(" \t/[],") or ":" in name
+    if has_empty_part or has_invalid_character or not 0 < number < 1 << 16:
         raise UsageError(f"{text!r} is not a valid host: expected [user@]host[:port]")
     return Host(user or None, name, number, says_22=bool(colon) and number == SSH)
 

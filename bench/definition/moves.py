@@ -1,4 +1,7 @@
-"""A trace: the order of messages, timers, operations and restarts of a run, as one line of text for each move."""
+"""The text form of a model checker's trace: the order of messages, timers, operations and restarts in a run.
+
+Each line is one `Move`, such as `s1 receives Ping from c0 sent=1`. `Test.trace` holds these lines.
+"""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -44,7 +47,10 @@ class Move(Struct, frozen=True, gc=False):
     def __str__(self) -> str:
         words = [self.node, self.verb, self.subject, self.src and f"from {self.src}"]
         words += [f"{name}={getattr(self, name)}" for name in _NUMBERS if getattr(self, name)]
-        words += [f"draws={','.join(map(str, self.draws))}"] * any(self.draws) + ["(stalls)"] * self.stalls
+        if any(self.draws):
+            words.append(f"draws={','.join(map(str, self.draws))}")
+        if self.stalls:
+            words.append("(stalls)")
         return " ".join(filter(None, words))
 
 
@@ -55,6 +61,7 @@ def parse(lines: Iterable[object]) -> tuple[Move, ...]:
 
 def times(moves: Sequence[Move]) -> list[int]:
     """The time of each move in a simulated run, and then the time at which the trace ends (nanoseconds)."""
+    # Each move happens at its clock, rounded up to a millisecond, and at least a millisecond after the previous move.
     clocks = [-(-move.clock // MILLISECOND) * MILLISECOND for move in moves]
     return list(accumulate([*clocks, 0], lambda before, clock: max(before + MILLISECOND, clock), initial=0))[1:]
 
@@ -65,5 +72,7 @@ def _move(step: int, line: object) -> Move:
         raise UsageError(f"step {step} of the trace is {line!r:.80}: write it like 's1 receives Ping from c0 sent=1'")
     sent, nth, keeps, clock = (int(found[name] or 0) for name in _NUMBERS)
     draws = tuple(map(int, found["draws"].split(","))) if found["draws"] else ()
-    verb, subject, src = cast(Verb, found["verb"]), found["subject"] or "", found["src"] or ""
+    verb = cast(Verb, found["verb"])
+    subject = found["subject"] or ""
+    src = found["src"] or ""
     return Move(found["node"], verb, subject, src, sent, nth, keeps, clock, draws, bool(found["stalls"]))

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
-_STAGED_RELATIVE, _STAGED_ABSOLUTE = f".staged-relative{os.sep}", ".staged-absolute"
+_STAGED_RELATIVE = f".staged-relative{os.sep}"
+_STAGED_ABSOLUTE = ".staged-absolute"
 
 
 def staged_path(staging: "Path", destination: str) -> str:
@@ -31,13 +32,12 @@ def path_from(folder: str, path: str) -> str:
     if not path or os.path.isabs(path) or not os.path.isfile(joined) or os.path.samefile(folder, "."):
         return path
     relative = os.path.relpath(joined)
-    return (
-        relative if os.sep in relative else os.path.join(".", relative)
-    )  # A bare name would be looked up on the PATH.
+    # A bare name would be looked up on the PATH.
+    return relative if os.sep in relative else os.path.join(".", relative)
 
 
 def command_from(folder: str, command: str) -> str:
-    """Apply `path_from` to a program path, or to each word of a command such as `python3 node.py --config=n.toml`."""
+    """Apply `rebase_path` to a program path, or to each word of a command such as `python3 node.py --config=n.toml`."""
     if (program := path_from(folder, command)) != command:
         return program
     import shlex  # Imported lazily to keep `check` fast.

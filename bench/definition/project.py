@@ -69,8 +69,11 @@ def changes_tests() -> bool:
     except (UsageError, OSError):
         return False
     own = table.get("run")
-    keys = (key for key, value in table.items() if key == "option" or not isinstance(value, dict))
-    return any(key not in HARMLESS for key in (*keys, *(own if isinstance(own, dict) else ())))
+    # Any nested table except `option` belongs to a command.
+    keys = [key for key, value in table.items() if key == "option" or not isinstance(value, dict)]
+    if isinstance(own, dict):
+        keys.extend(own)
+    return any(key not in HARMLESS for key in keys)
 
 
 @lru_cache(maxsize=1)

@@ -32,9 +32,14 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
             nodes = [*ast.walk(ast.parse(source))]
     except (SyntaxError, ValueError):
         return Mentions()
-    imported, paths, variables = [package], set[str](), {_THIS_FILE: _THIS_FILE}
+
+    imported = [package]
+    paths = set[str]()
+    variables = {_THIS_FILE: _THIS_FILE}
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)}
-    for node in (each for each in nodes if each not in docstrings):
+    for node in nodes:
+        if node in docstrings:
+            continue
         match node:
             case ast.Import(names):
                 imported += [tuple(each.name.split(".")) for each in names]
@@ -48,12 +53,12 @@ def mentions_in(source: bytes, package: tuple[str, ...]) -> Mentions:
         words = _words(node)
         imported += [(*name.split("."), "__main__") for flag, name in pairwise(words) if flag == "-m"]
         paths |= {_path(node, variables), *(word for word in words if "/" in word or "." in word)}
+
     programs = frozenset(word for node in nodes for command in _commands(node) for word in _words(command)[:1])
-    return Mentions(
-        frozenset(".".join(parts[:length]) for parts in imported for length in range(1, len(parts) + 1)),
-        frozenset(path for path in paths | programs if 0 < len(path) < LONGEST_PATH and path.isprintable()),
-        programs,
-    )
+    # Importing `a.b` also imports `a`.
+    modules = frozenset(".".join(parts[:length]) for parts in imported for length in range(1, len(parts) + 1))
+    plausible = frozenset(path for path in paths | programs if 0 < len(path) < LONGEST_PATH and path.isprintable())
+    return Mentions(modules, plausible, programs)
 
 
 def _words(node: ast.AST) -> list[str]:

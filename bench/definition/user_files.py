@@ -173,7 +173,8 @@ def _module(module: str, folders: Sequence[Path]) -> UserFile | None:
 def _reached_from(first: Sequence[UserFile]) -> set[UserFile]:
     """Return `first` and its transitive dependencies. Installed files count only if they share a package with it."""
     packages = {file.name.partition("/")[0] for file in first}
-    reached, waiting = set(first), list(first)
+    reached = set(first)
+    waiting = list(first)
     while waiting:
         for used in _used_by(waiting.pop()):
             is_own = not is_installed(used.path) or used.name.partition("/")[0] in packages

@@ -91,6 +91,7 @@ def bundle_of(tests: Sequence[Test], further: Iterable[UserFile] = ()) -> Bundle
         contents = {path.relative_to(top).as_posix(): path.read_bytes() for path in paths}
     except OSError as error:
         raise UsageError(f"{error.filename}: cannot be bundled: {error.strerror}") from None
+
     manifest = Manifest(
         files={name: hashlib.sha256(data).hexdigest() for name, data in contents.items()},
         commits=commits_of([Path(path) for test in tests for path in named_paths(test)]),
@@ -177,7 +178,10 @@ def _relocations(tests: Sequence[Test], paths: Sequence[Path]) -> dict[str, str]
     relocations = {}
     for value in sorted(values):
         moved = value
-        for path in (each for each in with_folders if str(each) in value):
+        for path in with_folders:
+            if str(path) not in value:
+                continue
+            # Match the path only between delimiters, so that `/kv/node` does not match in `/kv/node2`.
             as_word = rf"""(?<![^\s=:@'"]){re.escape(str(path))}(?![^\s:#'"])"""
             moved = f"./{_relative(path)}".join(re.split(as_word, moved))
         if moved != value:

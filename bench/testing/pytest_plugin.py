@@ -143,7 +143,8 @@ class SkippedSeeds:
             test, seeds, reason = getattr(report, SKIPPED)
             self._reasons[test].append(reason)
             if len(self._reasons[test]) == seeds and (tried := list(filter(None, self._reasons[test]))):
-                report.outcome, report.longrepr = "failed", all_skipped(len(tried), tried[-1])
+                report.outcome = "failed"
+                report.longrepr = all_skipped(len(tried), tried[-1])
         return (yield)
 
 

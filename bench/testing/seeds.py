@@ -33,7 +33,11 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     Args:
         chosen: The number of seeds, starting at 0, or a list of seeds.
     """
-    values = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
+    values: range | tuple[int, ...] = ()
+    if isinstance(chosen, int):
+        values = range(chosen)
+    elif isinstance(chosen, Iterable):
+        values = tuple(chosen)
     if not values or not all(isinstance(seed, int) for seed in values):
         raise UsageError(
             f"seeds() takes the number of seeds, as in @splitbrain.seeds(200), or a list, not {chosen!r:.80}"

@@ -59,7 +59,8 @@ def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
         if plan.stalls:
             stalls = replace(stalls, endings=plan.stalls.endings, after_checkpoints=plan.stalls.after_checkpoints)
         yield from (
-            run(replace(test, seed=test.seed + more, plan=replace(plan, stalls=stalls))) for more in range(AIMED_RUNS)
+            run(replace(test, seed=test.seed + offset, plan=replace(plan, stalls=stalls)))
+            for offset in range(AIMED_RUNS)
         )
         return
     present = sorted({each.type for each in result.moments if each.moment == "point"})
@@ -72,17 +73,17 @@ def variants(test: Test) -> Iterator[Test]:
     """Yield the test with different seeds. A shrunk test also gets stretched times and permuted servers."""
     if test.trace:  # A trace fixes every event.
         return
-    for more, factor in enumerate(STRETCHES):
-        seeded = replace(test, seed=test.seed + more)
+    for offset, factor in enumerate(STRETCHES):
+        seeded = replace(test, seed=test.seed + offset)
         others = _with_other_servers(_stretched(seeded, factor)) if test.requests else [seeded]
-        yield from (each for each in dict.fromkeys(others) if each != test)
+        yield from (variant for variant in dict.fromkeys(others) if variant != test)
 
 
 def _aimed_anew(test: Test, run: Run) -> Iterator[RunResult]:
     tried: Counter[str] = Counter()
-    for more in range(AIMED_RUNS):
-        anew = with_aim(test, only=(), blamed=(), spared=(), most=MOST, tried=tuple(sorted(tried.items())))
-        result = run(replace(anew, seed=test.seed + more))
+    for offset in range(AIMED_RUNS):
+        retargeted = with_aim(test, only=(), blamed=(), spared=(), most=MOST, tried=tuple(sorted(tried.items())))
+        result = run(replace(retargeted, seed=test.seed + offset))
         yield result
         if tried.keys() >= {*_sites_hit(result)}:
             return

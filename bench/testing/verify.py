@@ -23,7 +23,7 @@ from splitbrain.systems.system import System
 
 from ..checking.grades import CHECK_INTERRUPTED
 from ..date_fallback import with_date_fallback
-from ..definition.test import RunArguments, Test, from_keywords
+from ..definition.test import Arguments, Test
 from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
 from ..runner.main_loop import BY_USER
@@ -54,7 +54,7 @@ def verify(
     *,
     runs_dir: str | os.PathLike[str] = "runs",
     kept_for: str = "",
-    **options: Unpack[RunArguments],
+    **options: Unpack[Arguments],
 ) -> RunResult:
     """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
 
@@ -67,7 +67,7 @@ def verify(
         runs_dir: The directory in which a failed run is saved.
         kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, variants
             of it also run, in case a code change has only moved the bug.
-        options: `mode`, `fail_on`, and the fields of `Test`, such as `seed` or `time`.
+        options: The arguments of `Test`, such as `seed`, `time` or `mode`.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)
@@ -78,6 +78,7 @@ def verify(
             result = _with_variants(result, kept_for)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None
+
     record = result.record
     if record.grade == "interrupted":
         if result.interrupted or record.sentence in (BY_USER, CHECK_INTERRUPTED):
@@ -94,14 +95,15 @@ def verify(
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
         _discarded(result)
         raise inconclusive("; ".join((record.sentence, *record.ignored)))
+
     lines: list[str] = []
-    with VerdictGuard("its explanation") as aftermath:
+    with VerdictGuard("its explanation") as guard:
         if result.interrupted:
             raise KeyboardInterrupt
         lines = list(_message(result, runs, is_kept_test=bool(kept_for)))
-    kind = InterruptedFailureError if aftermath.interrupted else AssertionError
-    message = "\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result)))
-    raise kind(for_stdout(message))
+    error_type = InterruptedFailureError if guard.interrupted else AssertionError
+    message = "\n".join(lines or (*_shown(result), "", *guard.notes, *_again(result)))
+    raise error_type(for_stdout(message))
 
 
 def _passes(result: RunResult) -> bool:
@@ -115,9 +117,11 @@ def _passes(result: RunResult) -> bool:
 
 def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     """Return the first failing variant of a regression test, or else `passed`. May raise SkipTest."""
-    lost, results = lost_sites(passed), [passed]
+    lost = lost_sites(passed)
+    results = [passed]
     moved = at_present_sites(passed, _run_variant) if lost else ()
-    for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
+    varied = map(_run_variant, variants(passed.test)) if kept_for else ()
+    for result in chain(moved, varied):
         failure = failure_of(result)
         is_wrong = failure is not None and (failure.has_key(kept_for) or not may_lack_requests(result))
         may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
@@ -130,14 +134,18 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
             )
         _note_excuses(result)
         results.append(result)
+    _report_passed_variants(results, lost)
+    return passed
+
+
+def _report_passed_variants(results: list[RunResult], lost: list[str]) -> None:
+    """Print a note about a test and its variants, or raise SkipTest if none of them tested anything."""
     advice = "search again with --until-failure"
     gone = f"no server reaches {lost[0]!r} anymore" if lost else ""
     if lost and not any(effect.place for each in results for effect in each.record.effects):
         raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
-    if (
-        not any(each.record.tested and each.record.tested.succeeded for each in results)
-        and runtime_kind_for(passed.test).costly
-    ):
+    has_success = any(each.record.tested and each.record.tested.succeeded for each in results)
+    if not has_success and runtime_kind_for(results[0].test).costly:
         raise inconclusive(f"this test no longer tests anything, because no request succeeds: {advice}")
     tried = pluralize(len(results) - 1, "variant")
     if lost:
@@ -147,7 +155,6 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
         )
     elif results[1:]:
         _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {advice}")
-    return passed
 
 
 def _run_variant(test: Test) -> RunResult:
@@ -155,10 +162,10 @@ def _run_variant(test: Test) -> RunResult:
     strategy = STRATEGIES[strategy_name(test.plan)]
     if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
-    known: list[RunResult] = []
-    with VerdictGuard("its rerun", lambda: known and known[-1].found_by) as aftermath:
-        strategy.search_run(run, Investigation(), known.append).judge(test)
-    return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
+    results: list[RunResult] = []
+    with VerdictGuard("its rerun", lambda: results and results[-1].found_by) as guard:
+        strategy.search_run(run, Investigation(), results.append).judge(test)
+    return replace(results[-1], interrupted=results[-1].interrupted or guard.interrupted)
 
 
 def _note_excuses(result: RunResult) -> None:
@@ -170,9 +177,9 @@ def _note(text: str) -> None:
     sys.stdout.write(f"{NOTE}{printable(text)}\n")
 
 
-def _test_of(system: str | System | Test, options: RunArguments) -> Test:
+def _test_of(system: str | System | Test, options: Arguments) -> Test:
     if not isinstance(system, Test):
-        return from_keywords(system, options)
+        return Test(system, **options)
     if options:
         raise UsageError(f"verify() was given a Test and {', '.join(options)}: pass all options to the Test")
     return system
@@ -206,9 +213,8 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
     is_reproducible = runtime_kind_for(result.test).repeatable and bool(result.found_by)
     investigation = Investigation(TimeBudget(wall_seconds=SECONDS))
     try:
-        saved = _kept(
-            _smaller(result, investigation) if is_reproducible and not _hypothesis() else result, runs, investigation
-        )
+        smallest = _smaller(result, investigation) if is_reproducible and not _hypothesis() else result
+        saved = _kept(smallest, runs, investigation)
     except RunDirectoryError as error:
         yield from (*_shown(result), "", f"The run could not be saved: {error}", *_again(result))
         return

@@ -1,4 +1,8 @@
-"""Indexes a runs directory for the browser: saved runs, and campaign results as they arrive."""
+"""Indexes a runs directory for the browser: saved runs, and campaign results as they arrive.
+
+The page has a `History` for each campaign name, from its latest failure database. It also has a `Section` for each
+campaign run, and one for all other runs. A section sorts its runs (`Entry`) into a `Group` per outcome.
+"""
 
 import threading
 from collections import Counter, defaultdict
@@ -166,21 +170,25 @@ class Campaign:
     entries: list[Entry] = field(default_factory=list)
     known: set[Kind] = field(default_factory=set)
 
-    def section(self, kept: Sequence[Entry]) -> Section:
-        """Combine the results so far with the saved runs `kept`."""
+    def section(self, saved: Sequence[Entry]) -> Section:
+        """Combine the results so far with the saved runs, listing each run once."""
         # Earlier versions stored no options with the results, so a run takes the kind that its test has there.
         kinds = {kind._replace(options=""): kind for kind in self.counts}
-        kept = [
-            each
-            if each.kind in self.counts
-            else replace(each, kind=kinds.get(each.kind._replace(options=""), each.kind))
-            for each in kept
-        ]
-        known = {(each.kind, each.seed, each.operations) for each in kept}
-        entries = kept + [  # The first format of results has 0 for the number of operations.
-            each for each in self.entries if known.isdisjoint((each.kind, each.seed, n) for n in (each.operations, 0))
-        ]
-        ended = max((each.ended for each in entries), default=self.created)
+        entries = []
+        for entry in saved:
+            kind = entry.kind
+            if kind not in self.counts:
+                kind = kinds.get(kind._replace(options=""), kind)
+            entries.append(replace(entry, kind=kind))
+
+        saved_runs = {(entry.kind, entry.seed, entry.operations) for entry in entries}
+        for entry in self.entries:
+            # The first format of results has 0 for the number of operations.
+            keys = {(entry.kind, entry.seed, count) for count in (entry.operations, 0)}
+            if saved_runs.isdisjoint(keys):
+                entries.append(entry)
+
+        ended = max((entry.ended for entry in entries), default=self.created)
         return Section(self.name, self.page, ended, _groups(self.counts, entries, self.known), self.labels)
 
     def read(self, path: Path) -> None:
@@ -190,16 +198,18 @@ class Campaign:
             while (line := file.readline()).endswith(b"\n"):
                 self.offset += len(line)
                 with suppress(msgspec.DecodeError, UnicodeError):
-                    row = msgspec.json.decode(line, type=ResultRow)
-                    kind = Kind(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
-                    self.counts[kind] += 1
-                    if self.counts[kind] == 1 and not row.passed and self._is_known(row):
-                        self.known.add(kind)
-                    if self.counts[kind] <= MOST and not row.passed:
-                        ended = (row.started or self.created) + row.seconds
-                        self.entries.append(
-                            Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command)
-                        )
+                    self._add(msgspec.json.decode(line, type=ResultRow))
+
+    def _add(self, row: ResultRow) -> None:
+        kind = Kind(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
+        self.counts[kind] += 1
+        if row.passed:
+            return
+        if self.counts[kind] == 1 and self._is_known(row):
+            self.known.add(kind)
+        if self.counts[kind] <= MOST:
+            ended = (row.started or self.created) + row.seconds
+            self.entries.append(Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command))
 
     def _is_known(self, row: ResultRow) -> bool:
         systems = (row.system, self.labels.names.get(row.system, row.system))
@@ -214,13 +224,12 @@ class RunIndex:
         self._root = directory.resolve()
         self._lock = threading.Lock()
         self._campaigns: dict[Path, Campaign] = {}
+        # Each cached value is stored with the modification time of its file.
         self._memories: dict[Path, tuple[int, FailureDatabase | None]] = {}
         self._kept: dict[Path, tuple[int, SavedRun | None]] = {}
 
     def find(self, name: str | Path) -> Path | None:
-        """Resolve a file or folder name. Return None if it is missing, hidden, or outside the root after following
-        links.
-        """
+        """Resolve a name, following links. Return None if it is missing, hidden or outside the root."""
         with suppress(OSError, ValueError, RuntimeError):
             path = (self._root / name).resolve(strict=True)
             hidden = any(part.startswith(".") for part in path.relative_to(self._root).parts)
@@ -229,13 +238,54 @@ class RunIndex:
 
     def listing(self, system: str, cause: str) -> dict[str, object]:
         """Return the template variables for the run list, filtered by system and failure group. "" matches all."""
+        is_filtered = bool(system or cause)
 
         def is_chosen(kind: Kind) -> bool:
             return system in ("", kind.system) and cause in ("", kind.cause)
 
-        def has_chosen(each: TrackedFailure) -> bool:
-            return any(is_chosen(Kind(each.system, "", example.name, "")) for example in each.examples)
+        def has_chosen(tracked: TrackedFailure) -> bool:
+            return any(is_chosen(Kind(tracked.system, "", example.name, "")) for example in tracked.examples)
 
+        all_sections, databases = self._scan()
+        listed = (run for section in all_sections for run in section.runs if system in ("", run.kind.system))
+        failure_names = {cause: cause} | {run.kind.cause: run.name for run in listed}
+        system_names = {
+            group.kind.system: section.name_of(group.kind.system)
+            for section in all_sections
+            for group in section.groups
+        }
+
+        sections = []
+        for section in all_sections:
+            groups = [group for group in section.groups if is_chosen(group.kind)]
+            if groups or not is_filtered:
+                sections.append(self._filtered(section, groups))
+
+        histories = []
+        for folder, database in databases.items():
+            chosen = [*filter(has_chosen, database.causes)]
+            if chosen or not is_filtered:
+                histories.append(self._history(folder, database, chosen))
+
+        in_histories = [section for section in sections if section.outcome]
+        others = [section for section in sections if not section.outcome]
+        return {
+            "directory": self._name,
+            "histories": histories,
+            "headline": headline(sum((database.counts for database in databases.values()), Counter())),
+            "sections": sorted(others, key=lambda section: (not section.failed, -section.ended)),
+            "nights": sorted(in_histories, key=lambda section: -section.ended),
+            "systems": system_names,
+            "causes": {key: name for key, name in sorted(failure_names.items()) if key},
+            "system": system,
+            "cause": cause,
+            "total": sum(section.total for section in others),
+            "failed": sum(section.failed for section in others),
+            "most": MOST,
+        }
+
+    def _scan(self) -> tuple[list[Section], dict[Path, FailureDatabase]]:
+        """Return all sections, and the newest failure database of each campaign name."""
         with self._lock:
             saved: defaultdict[Path, list[Entry]] = defaultdict(list)
             for folder, entry in self._read_runs():
@@ -244,59 +294,19 @@ class RunIndex:
             databases = _newest_memories(campaigns)
             outcomes = {
                 folder.with_name(summary.directory): summary.outcome
-                for folder, each in databases.items()
-                for summary in each.nights
+                for folder, database in databases.items()
+                for summary in database.nights
             }
-            all_sections = [
-                replace(each.section(saved.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
-                for folder, each in campaigns.items()
-            ]
+            sections = []
+            for folder, campaign in campaigns.items():
+                outcome = outcomes.get(folder, "") if campaign.page else ""
+                sections.append(replace(campaign.section(saved.pop(folder, [])), outcome=outcome))
             names = {run.system: run.name for _, run in self._kept.values() if run is not None}
-        # pytest and a campaign may import the same system under different module names.
-        systems = {each.name_of(group.kind.system): group.kind.system for each in all_sections for group in each.groups}
-        for module, name in sorted(names.items()):
-            systems.setdefault(name, module)
-        standalone = [
-            replace(entry, kind=entry.kind._replace(system=systems[names[entry.kind.system]]))
-            for entries in saved.values()
-            for entry in entries
-        ]
+
+        standalone = [entry for entries in saved.values() for entry in entries]
         if standalone:
-            groups = _groups(Counter(entry.kind for entry in standalone), standalone)
-            labels = Labels(names={module: name for name, module in systems.items()})
-            all_sections.append(Section("", "", max(entry.ended for entry in standalone), groups, labels))
-        listed = (run for section in all_sections for run in section.runs if system in ("", run.kind.system))
-        causes = {cause: cause} | {run.kind.cause: run.name for run in listed}
-        sections = [
-            self._filtered(each, [group for group in each.groups if is_chosen(group.kind)]) for each in all_sections
-        ]
-        sections = [each for each in sections if each.groups or not (system or cause)]
-        histories = [
-            self._history(folder, memory, chosen)
-            for folder, memory in databases.items()
-            if (chosen := [*filter(has_chosen, memory.causes)]) or not (system or cause)
-        ]
-        others = sorted(
-            (each for each in sections if not each.outcome), key=lambda each: (not each.failed, -each.ended)
-        )
-        return {
-            "directory": self._name,
-            "histories": histories,
-            "headline": headline(sum((memory.counts for memory in databases.values()), Counter())),
-            "sections": others,
-            "nights": sorted((each for each in sections if each.outcome), key=lambda each: -each.ended),
-            "systems": {
-                kind.system: each.name_of(kind.system)
-                for each in all_sections
-                for kind in (g.kind for g in each.groups)
-            },
-            "causes": {key: name for key, name in sorted(causes.items()) if key},
-            "system": system,
-            "cause": cause,
-            "total": sum(each.total for each in others),
-            "failed": sum(each.failed for each in others),
-            "most": MOST,
-        }
+            sections.append(_standalone_section(standalone, names, sections))
+        return sections, databases
 
     def _filtered(self, section: Section, groups: Sequence[Group]) -> Section:
         """The section with only these groups. Failure rates still refer to all of its runs."""
@@ -322,14 +332,14 @@ class RunIndex:
             examples=[(first.seed, self._url(report))],
         )
 
-    def _history(self, folder: Path, memory: FailureDatabase, causes: Sequence[TrackedFailure]) -> History:
+    def _history(self, folder: Path, failure_db: FailureDatabase, causes: Sequence[TrackedFailure]) -> History:
         groups = []
         for cause in in_order(each for each in causes if each.failed):
             saved = cause.examples[0].directory
             report = self.find(folder.parent / saved / REPORT) if saved else None
-            groups.append(remembered_group(cause, memory, saved_example(report), self._url(report)))
-        name = memory.name or memory.nights[0].directory
-        return History(name, memory.nights[-1], self._relative(folder / PAGE), groups)
+            groups.append(remembered_group(cause, failure_db, saved_example(report), self._url(report)))
+        name = failure_db.name or failure_db.nights[0].directory
+        return History(name, failure_db.nights[-1], self._relative(folder / PAGE), groups)
 
     def _url(self, path: Path | None) -> str:
         return f"/files/{quote(self._relative(path))}" if path else ""
@@ -348,7 +358,8 @@ class RunIndex:
     def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
         for folder in self._folders(CAMPAIGN, ("", "*/")):
             with suppress(OSError):  # it was removed meanwhile
-                created, campaign = (folder / CAMPAIGN).stat().st_mtime, self._campaigns.get(folder)
+                created = (folder / CAMPAIGN).stat().st_mtime
+                campaign = self._campaigns.get(folder)
                 if campaign is None or campaign.created != created:
                     campaign = self._campaigns[folder] = Campaign(folder.name, created, read_labels(folder))
                 if rows := self.find(folder / ROWS):
@@ -381,21 +392,39 @@ class RunIndex:
         return path.relative_to(self._root).as_posix() if path.exists() else ""
 
 
+def _standalone_section(runs: Sequence[Entry], names: Mapping[str, str], campaigns: Sequence[Section]) -> Section:
+    """Build the section for the runs outside campaigns. `names` maps each system's module to its declared name."""
+    # pytest and a campaign may import the same system under different module names, so choose one per system.
+    modules = {
+        section.name_of(group.kind.system): group.kind.system for section in campaigns for group in section.groups
+    }
+    for module, name in sorted(names.items()):
+        modules.setdefault(name, module)
+    runs = [replace(run, kind=run.kind._replace(system=modules[names[run.kind.system]])) for run in runs]
+
+    groups = _groups(Counter(run.kind for run in runs), runs)
+    labels = Labels(names={module: name for name, module in modules.items()})
+    return Section("", "", max(run.ended for run in runs), groups, labels)
+
+
 def _newest_memories(campaigns: Mapping[Path, Campaign]) -> dict[Path, FailureDatabase]:
     """Return the failure database of the latest finished campaign of each name, by folder, failing ones first."""
     newest = {}
     for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
-        if memory := campaigns[folder].memory:
-            newest[folder.parent, memory.name] = folder, memory
+        if failure_db := campaigns[folder].memory:
+            newest[folder.parent, failure_db.name] = folder, failure_db
     return dict(sorted(newest.values(), key=lambda each: not each[1].is_failing))
+
+
+def _entry_rank(entry: Entry) -> tuple[bool, int, float]:
+    """Sort runs with a report first, then short failures, then recent runs."""
+    return not entry.report, entry.operations if entry.kind.cause else 0, -entry.ended
 
 
 def _groups(counts: Counter[Kind], entries: Iterable[Entry], known: Container[Kind] = ()) -> list[Group]:
     """A group for each kind: failures first, known and valid runs last, and the frequent before the rare."""
     runs: defaultdict[Kind, list[Entry]] = defaultdict(list)
-    for entry in sorted(
-        entries, key=lambda each: (not each.report, bool(each.kind.cause) * each.operations, -each.ended)
-    ):
+    for entry in sorted(entries, key=_entry_rank):
         runs[entry.kind].append(entry)
     groups = (Group(kind, count, runs[kind][:MOST], kind in known) for kind, count in counts.items())
     return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind[:-1]))

@@ -59,13 +59,19 @@ def _patterns(test: Test) -> tuple[list[str], list[str]]:
     """Return the include and omit patterns. A user's system spans the packages of its declaration and its servers."""
     declared = test.system if ":" in test.system else catalogue.system_names()[test.system]
     if declared.startswith(f"{OURS}."):
-        return [f"{BUNDLED}/{each}" for each in ALGORITHMS], [f"{BUNDLED}/{each}" for each in SCAFFOLDING]
+        return [f"{BUNDLED}/{pattern}" for pattern in ALGORITHMS], [f"{BUNDLED}/{pattern}" for pattern in SCAFFOLDING]
     system, _ = resolve(test)
-    makers = (make.func if isinstance(make, partial) else make for make in deploy(system, test).servers.values())
-    modules = {declared.partition(":")[0], *(getattr(make, "__module__", OURS) for make in makers), *named_services()}
-    homes = sorted({home for module in modules for home in _homes(module.partition(".")[0])})
-    include = [f"{home}/*" if home.is_dir() else str(home) for home in homes]
-    return include, [f"{home}/**/{folder}/*" for home in homes for folder in INSTALLED]
+    factories = (
+        factory.func if isinstance(factory, partial) else factory for factory in deploy(system, test).servers.values()
+    )
+    modules = {
+        declared.partition(":")[0],
+        *(getattr(factory, "__module__", OURS) for factory in factories),
+        *named_services(),
+    }
+    roots = sorted({root for module in modules for root in _homes(module.partition(".")[0])})
+    include = [f"{root}/*" if root.is_dir() else str(root) for root in roots]
+    return include, [f"{root}/**/{folder}/*" for root in roots for folder in INSTALLED]
 
 
 def _homes(package: str) -> tuple[Path, ...]:

@@ -17,9 +17,8 @@ def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
     for job in reversed([*tests]):
         system = job.test.system
         provenance = by_system.get(system) or provenance_of(job.test)
-        by_system[system] = replace(
-            provenance, files=provenance.files | hashes(job.test)
-        )  # Workloads and programs vary.
+        files = provenance.files | hashes(job.test)  # Each test may add its own workload and programs.
+        by_system[system] = replace(provenance, files=files)
     return dict(sorted(by_system.items()))
 
 

@@ -1,7 +1,17 @@
-"""Runs tests on a Dask cluster.
+"""Runs a campaign's jobs on a Dask cluster. dask_worker.py is the workers' side.
 
-Every worker, whenever it joins, first gets a setup task, which checks its code. Batches of jobs are then pinned to the
-workers that have passed. If a worker is lost or frozen, its jobs are submitted again, and a late reply is ignored.
+Dask would send a task to any worker, but a result counts only if the worker has the right code. So this module chooses
+the worker for each task itself, and tracks the state of every worker:
+
+    state       meaning                                             next state
+    joined      The scheduler lists it.                             setting up, when it responds to a ping
+    setting up  It unpacks the bundle and compares code versions.   ready, when the setup task succeeds
+    ready       It gets one batch of jobs per free thread.          setting up, if it has restarted
+    frozen      A ping failed or timed out, in any other state.     setting up, when it responds again
+
+A worker that cannot run the tests is *excluded* for the rest of the campaign. If a worker is lost or frozen, its jobs
+are submitted again, and a late reply is ignored. Dask's callbacks only fill queues, so all other state belongs to the
+thread that calls `wait`.
 """
 
 import time
@@ -50,6 +60,7 @@ class _Worker:
     threads: int
     state: Literal["joined", "setting up", "ready", "frozen"] = "joined"
     refusal: str = ""
+    """The reason why the worker is excluded, or empty."""
     ping: Future[None] | None = None
     pinged_at: float = -inf
 
@@ -60,11 +71,15 @@ class _Worker:
 
 @dataclass
 class _Task:
-    """A setup task has no batch."""
+    """A submitted Dask task: a batch of jobs, or the worker's setup if `batch` is None."""
 
     worker: _Worker
     batch: Batch | None = None
     download_seconds: float = CALL_TIMEOUT_SECONDS
+
+    @property
+    def is_setup(self) -> bool:
+        return self.batch is None
 
     @property
     def jobs(self) -> list[Job]:
@@ -88,18 +103,26 @@ class Cluster:
         early: Callable[[ResultRow], None] = lambda _: None,
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
-        self._address, self._bundle, self._wait_for_workers = address, bundle, wait_for_workers
-        self._early, self._warn = early, warn
+        self._address = address
+        self._bundle = bundle
+        self._wait_for_workers = wait_for_workers
+        self._early = early
+        self._warn = warn
         self._campaign = uuid.uuid4().hex
         self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
         self._restorations = {new: old for old, new in bundle.manifest.relocations.items()}
         self._workers: dict[str, _Worker] = {}
         self._queue = BatchQueue(len(tests))
-        self._running: dict[Any, _Task] = {}  # by Dask's futures
+        self._running: dict[Any, _Task] = {}
+        """The submitted tasks, by their Dask futures."""
         self._finished: SimpleQueue[Any] = SimpleQueue()
+        """The futures that have ended, but have not been collected."""
         self._events: SimpleQueue[Any] = SimpleQueue()
+        """The failures that workers have published while their jobs still run."""
         self._early_rows: dict[int, ResultRow] = {}
+        """The latest such failure of each unfinished job, by job number."""
         self._rows: list[ResultRow] = []
+        """The final results that the next `wait` returns."""
         self._warnings: list[str] = []
         self._archive: Any = None
         self._next_poll = 0.0
@@ -121,7 +144,8 @@ class Cluster:
         if self._client.status == "running":
             self._close_sessions()
             for future, task in self._running.items():
-                if failed := [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]:
+                failed = [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]
+                if failed:
                     with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
                         _store(failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply))
         with suppress(OSError):  # The scheduler may be gone.
@@ -168,10 +192,13 @@ class Cluster:
         while self.threads and not self._free_threads():
             self._step(TICK)
         if self._workers and not self.threads:
-            others = f"; the other {len(self._workers) - 1} cannot run the tests either" * (len(self._workers) > 1)
-            raise UsageError(self._warnings[0] + others)
+            message = self._warnings[0]
+            if len(self._workers) > 1:
+                message += f"; the other {len(self._workers) - 1} cannot run the tests either"
+            raise UsageError(message)
 
     def _step(self, seconds: float) -> None:
+        """Check the workers, submit queued batches, and wait up to `seconds` for one task to end."""
         if self._client.status != "running":
             raise ConnectionError(f"{self._address}: the scheduler is gone")
         with self._connected():
@@ -192,9 +219,12 @@ class Cluster:
 
     def _poll_workers(self) -> None:
         self._next_poll = time.monotonic() + POLL_SECONDS
-        present = self._client.nthreads(callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
-        lost = [worker for address, worker in self._workers.items() if address not in present]
-        self._workers = {each: self._workers.get(each) or _Worker(each, present[each]) for each in present}
+        threads_by_address = self._client.nthreads(callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
+        lost = [worker for address, worker in self._workers.items() if address not in threads_by_address]
+        self._workers = {
+            address: self._workers.get(address) or _Worker(address, threads)
+            for address, threads in threads_by_address.items()
+        }
         for worker in lost:
             self._abandon(worker, f"the worker {worker.address} was lost")
 
@@ -206,7 +236,8 @@ class Cluster:
                 worker.ping = start_call(self._client, worker.address, dask_worker.ping)
                 worker.pinged_at = time.monotonic()
         elif worker.ping.done():
-            error, worker.ping = worker.ping.exception(), None
+            error = worker.ping.exception()
+            worker.ping = None
             if isinstance(error, OSError):
                 self._mark_frozen(worker)
             elif error is not None:
@@ -233,7 +264,7 @@ class Cluster:
         for future, task in [*self._running.items()]:
             if task.worker is worker:
                 self._retry(future, reason)
-            elif task.batch is None:
+            elif task.is_setup:
                 self._retry(future, reason)
                 self._submit_setup(task.worker)
 
@@ -295,34 +326,45 @@ class Cluster:
         future.add_done_callback(self._finished.put)
 
     def _collect(self, future: Any) -> None:
-        if (task := self._running.get(future)) is None:  # Its jobs have been submitted again.
+        """Download and handle the result of a task that has ended."""
+        task = self._running.get(future)
+        if task is None:  # Its jobs have been submitted again.
             return
-        worker, status = task.worker, future.status
+        status = future.status
         if status == "cancelled":
             raise CancelledError("it has cancelled a task")
         if status != "finished":
-            reason = repr(future.exception()) if status == "error" else f"the worker {worker.address} was lost"
-            self._retry(future, reason)
-            if status == "error":
-                self._exclude(worker, worker.address, reason)
-            elif task.batch is None:
-                self._submit_setup(worker)
+            self._handle_failed_task(future, task, has_raised=status == "error")
             return
+
         try:
             reply = msgspec.msgpack.decode(future.result(task.download_seconds), type=Reply)
-        except TimeoutError:  # The reply is large, or its worker has just died. The next poll tells which.
+        except TimeoutError:  # The reply is large, or its worker has just died. The next poll shows which.
             task.download_seconds *= 2
             self._finished.put(future)
             return
         del self._running[future]
         self._accept_rows(task.jobs, reply)
+        self._update_worker(task, reply)
+
+    def _handle_failed_task(self, future: Any, task: _Task, *, has_raised: bool) -> None:
+        worker = task.worker
+        reason = repr(future.exception()) if has_raised else f"the worker {worker.address} was lost"
+        self._retry(future, reason)
+        if has_raised:
+            self._exclude(worker, worker.address, reason)
+        elif task.is_setup:
+            self._submit_setup(worker)
+
+    def _update_worker(self, task: _Task, reply: Reply) -> None:
+        worker = task.worker
         if reply.refusal:
             self._exclude(worker, reply.worker, reply.refusal)
         elif reply.needs_bundle:
             self._submit_setup(worker, self._upload_bundle(worker))
         elif reply.needs_setup and worker.state == "ready":
             self._submit_setup(worker)
-        elif task.batch is None:
+        elif task.is_setup:
             worker.state = "ready"
 
     def _accept_rows(self, jobs: Sequence[Job], reply: Reply) -> None:
@@ -343,18 +385,20 @@ class Cluster:
         for job in reversed(task.jobs):
             is_last_try = lost_workers >= MOST_LOST_WORKERS
             if job.number in self._early_rows and (job.alone or is_last_try):
-                known = self._early_rows.pop(job.number)
-                self._rows.append(replace(known, directory="", warnings=(f"the verdict stands, but {reason}",)))
+                early_row = self._early_rows.pop(job.number)
+                self._rows.append(replace(early_row, directory="", warnings=(f"the verdict stands, but {reason}",)))
             elif is_last_try:
                 self._rows.append(replace(without_result(job, DIED, reason), worker=task.worker.address))
             else:
                 self._queue.retry_alone(job, lost_workers)
 
     def _report_early(self, row: ResultRow) -> None:
-        """An event can arrive after the reply of its batch, and is then ignored."""
-        for job in (job for task in self._running.values() for job in task.jobs if job.number == row.number):
-            self._early_rows[job.number] = _with_local_directory(row, job)
-            self._early(self._early_rows[job.number])
+        """Report the failure of a running job. An event that arrives after the reply of its batch is ignored."""
+        for task in self._running.values():
+            for job in task.jobs:
+                if job.number == row.number:
+                    self._early_rows[job.number] = _with_local_directory(row, job)
+                    self._early(self._early_rows[job.number])
 
     def _decoded(self, line: bytes) -> ResultRow:
         return msgspec.json.decode(relocated(bytes(line), self._restorations), type=ResultRow)

@@ -91,7 +91,9 @@ class _Session:
         self._verified: dict[str, object] = {}
         self._lock = threading.Lock()
         self._idle_pools: list[Pool] = []
-        self._batches, self._last_used, self._is_closed = 0, time.monotonic(), False
+        self._batches = 0
+        self._last_used = time.monotonic()
+        self._is_closed = False
 
     @property
     def is_abandoned(self) -> bool:
@@ -124,7 +126,8 @@ class _Session:
                 row, written = self._run_job(job, pool)
                 changed = self._changed_file()
                 if not changed:
-                    rows += [] if row is None else [row]
+                    if row is not None:
+                        rows.append(row)
                     directories |= written
         refusal = f"{changed} has changed during the campaign" if changed else ""
         return _reply(rows=[*map(self._encoded, rows)], directories=directories, refusal=refusal)
@@ -141,14 +144,18 @@ class _Session:
             if row is None:
                 pool.kill()
         outputs = {job.directory: directory if row is None else row.directory, job.held_in: held_in}
-        written = {path: packed(Path(here)) for path, here in outputs.items() if path and here and os.path.isdir(here)}
+        written = {
+            path: packed(Path(staged)) for path, staged in outputs.items() if path and staged and os.path.isdir(staged)
+        }
         shutil.rmtree(staging, ignore_errors=True)
         return row, written
 
     def _encoded(self, row: ResultRow) -> bytes:
         """Encode the row, with the coordinator's paths in its coverage data and error messages."""
-        here, there = (as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root))
-        return as_json(replace(row, worker=_name())).replace(here, there)
+        worker_root, coordinator_root = (
+            as_json(str(folder))[1:-1] for folder in (self._folder / "bundle", self._setup.project_root)
+        )
+        return as_json(replace(row, worker=_name())).replace(worker_root, coordinator_root)
 
     def _changed_file(self) -> str | None:
         """Return a file whose hash has changed, if any. Files are rehashed only if their metadata has changed."""

@@ -14,14 +14,17 @@ class Forked:
     """A worker that writes its errors to `log`. It has the methods of `subprocess.Popen` that the pool uses."""
 
     def __init__(self, log: IO[bytes]) -> None:
-        parent, (jobs, to_worker), (from_worker, results) = os.getpid(), os.pipe(), os.pipe()
+        parent = os.getpid()
+        jobs, to_worker = os.pipe()
+        from_worker, results = os.pipe()
         sys.stdout.flush()  # Otherwise the child would print the buffered output again.
         self.pid = os.fork()
         if not self.pid:
             _serve(parent, (jobs, results, log.fileno()))
         os.close(jobs)
         os.close(results)
-        self.stdin, self.stdout = os.fdopen(to_worker, "wb"), os.fdopen(from_worker, "rb")
+        self.stdin = os.fdopen(to_worker, "wb")
+        self.stdout = os.fdopen(from_worker, "rb")
         self._code: int | None = None
 
     def send_signal(self, number: int) -> None:

@@ -52,8 +52,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         budget: The checker's limits: seconds, search states and bytes.
         shrink_seconds: The CPU time limit for shrinking a saved failure.
         wall_seconds: The approximate time limit of the whole job. Shrinking stops early to meet it.
-        blames: Whether to localize the failure of a search run, and replace the run with the simplest failing one.
-        unplaced: The keys of failures for which localization is skipped.
+        localizes: Whether to localize the failure of a search run, and replace the run with the simplest failing one.
+        skip_localization: The keys of failures for which localization is skipped.
         fixed: The test fields that the user set explicitly.
         effort: The search's cost record for this run.
     """
@@ -68,9 +68,9 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
     shrink_seconds: float = 0.0
     wall_seconds: float | None = None
-    blames: bool = False
-    unplaced: tuple[str, ...] = ()
-    held_in: str | None = None
+    blames: bool = msgspec.field(default=False, name="blames")
+    unplaced: tuple[str, ...] = msgspec.field(default=(), name="unplaced")
+    held_in: str | None = msgspec.field(default=None, name="held_in")
     """Where a job without a `directory` stores its failure immediately, in case the campaign ends before saving it."""
     fixed: tuple[str, ...] = ()
     effort: SearchCost | None = None
@@ -90,7 +90,7 @@ def carry_out(
 ) -> ResultRow:
     """Run the job in this process. A system that fails to start, or an interrupted run, also produces a row.
 
-    `tell` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
+    `on_result` receives the final result, if there is one. `early` receives a failure's row as soon as it is known, and
     again when it changes. Until a failure is known, other errors propagate as in `splitbrain.run`.
     """
     work = _Work(job, progress, early)
@@ -110,14 +110,21 @@ class _Work:
     def __init__(
         self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[ResultRow], None]
     ) -> None:
-        self._job, self._progress, self._early = job, progress, early
-        self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
+        self._job = job
+        self._progress = progress
+        self._early = early
+        self._started = time.time()
+        self._begun = time.monotonic()
+        self._cpu = processor_time()
         self._result: RunResult | None = None
         self._searched: SearchRun | None = None
         self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
 
-    def finish(self, tell: Callable[[RunResult], None] | None) -> ResultRow:
-        job, shrinking, others = self._job, "", list[RunResult]()
+    def finish(self, on_result: Callable[[RunResult], None] | None) -> ResultRow:
+        """Run, localize and shrink. Once the run has failed, an error in a later step only adds a note."""
+        job = self._job
+        shrinking = ""
+        others: list[RunResult] = []
         guard = VerdictGuard("locating and tracing the failure", self._has_failed)
         try:
             with guard:
@@ -130,13 +137,14 @@ class _Work:
         assert self._result is not None
         with guard:
             others = self._investigation.other_failures(self._result, self._result.directory)
+
         result = changed(
             self._result,
             unwritten=(*self._result.unwritten, *guard.notes),
             interrupted=self._result.interrupted or guard.interrupted,
         )
-        if tell is not None:
-            tell(result)
+        if on_result is not None:
+            on_result(result)
         row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
         return replace(row, shrinking="; ".join(guard.notes) or shrinking) if job.shrink_seconds else row
 
@@ -144,7 +152,7 @@ class _Work:
         job = self._job
         search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.blames else None
         if search_run is None:
-            return self._run(job.test, job.directory, tell=self._know)
+            return self._run(job.test, job.directory, on_result=self._know)
         folder = None if job.directory is None else Path(job.directory).parent
         self._searched = searched = search_run(self._run_unkept, self._investigation, self._know, folder)
         searched.effort = job.effort or searched.effort
@@ -156,23 +164,23 @@ class _Work:
     def _run_unkept(self, test: Test) -> RunResult:
         return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
 
-    def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
+    def _run_again(self, result: RunResult, directory: Path) -> RunResult:
         record = result.record
         recording = Recording(
             result.test.plan,
-            replay_command(wanted),
+            replay_command(directory),
             trial_log=record.event_log,
             warnings=record.warnings,
             ignored=record.ignored,
         )
-        return self._run(result.test, str(wanted), recording)
+        return self._run(result.test, str(directory), recording)
 
     def _run(
         self,
         test: Test,
         directory: str | None,
         recording: Recording | None = None,
-        tell: Callable[[RunResult], None] | None = None,
+        on_result: Callable[[RunResult], None] | None = None,
     ) -> RunResult:
         job = self._job
         return run(
@@ -181,7 +189,7 @@ class _Work:
             self._progress_of("to record logs and the trace"),
             Budget(*job.budget),
             job.pcap,
-            tell=tell,
+            tell=on_result,
             keep_valid=job.keep_valid,
             keep_data=job.keep_data,
             recording=recording,
@@ -192,7 +200,9 @@ class _Work:
         return self._investigation.progress_of_rerun(purpose) if self._has_failed() else self._progress
 
     def _know(self, result: RunResult) -> None:
-        had_failed, self._result = self._has_failed(), result
+        """Record a preliminary result. Store and report a failure now, because the job may never finish."""
+        had_failed = self._has_failed()
+        self._result = result
         try:
             if (held := self._job.held_in) and result.found_by and not result.next:
                 rmtree(held, ignore_errors=True)
@@ -227,7 +237,7 @@ def _second(job: Job, result: RunResult) -> RerunRow:
     return RerunRow(**asdict(row), of=str(job.number), repeats="second", test=result.test)
 
 
-def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: Investigation) -> str:
+def _shrink(job: Job, result: RunResult, elapsed_seconds: float, investigation: Investigation) -> str:
     """Shrink a failed run. Return the reason why shrinking was incomplete, or "".
 
     Time is reserved for tracing and saving the shrunk run, which is faster than it was for the original.
@@ -236,7 +246,7 @@ def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: 
 
     if not result.found_by or result.directory is None or result.unwritten:
         return "the run could not be saved"
-    seconds_left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
+    seconds_left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * elapsed_seconds
     if seconds_left <= 0:
         return OUT_OF_TIME
     investigation.allowance = TimeBudget(job.shrink_seconds, seconds_left)
@@ -275,17 +285,18 @@ def broken(job: Job, error: Exception) -> ResultRow:
 
 def _row(job: Job, result: RunResult, sites: RunCoverage | None) -> ResultRow:
     record = result.record
-    passed, sign = record.grade == "valid", first_sign(result)
+    passed = record.grade == "valid"
+    failure = first_sign(result)
     return replace(
         without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
         options=result.test.options,
         servers=result.test.servers,
         seed=result.test.seed,
-        key=sign.key if sign else "",
-        origin=sign.origin if sign else None,
-        failure=sign.name if sign else "",
-        failed_operation=sign.operation if sign else "",
-        failed_at=sign.time if sign else None,
+        key=failure.key if failure else "",
+        origin=failure.origin if failure else None,
+        failure=failure.name if failure else "",
+        failed_operation=failure.operation if failure else "",
+        failed_at=failure.time if failure else None,
         cause=cause(result),
         formerly=cause_formerly(result),
         found_by=result.found_by,

@@ -25,7 +25,7 @@ class Executor(Protocol):
         """Return whether the job can start now."""
 
     def begin(self, job: Job) -> None:
-        """Start a job that `takes` has accepted."""
+        """Start a job for which `can_start` is true."""
 
     def wait(self, seconds: float) -> Sequence[ResultRow]:
         """Wait up to `seconds` for results, and return them. The sequence may be empty."""
@@ -34,17 +34,17 @@ class Executor(Protocol):
 def work_off(
     jobs: Iterable[Job],
     executor: Executor,
-    tell: Callable[[ResultRow], None],
+    on_result: Callable[[ResultRow], None],
     more: Callable[[], bool],
     adjust: Callable[[Job], Job] = lambda job: job,
     is_ready: Callable[[Job], bool] = lambda _: True,
     look_ahead: int = LOOK_AHEAD,
 ) -> None:
-    """Run the jobs in order, as many at a time as the executor accepts, and pass each result to `tell`.
+    """Run the jobs in order, as many at a time as the executor accepts, and pass each result to `on_result`.
 
-    `more` is polled. Once it returns False, no new job starts, but running jobs finish. `adjust` may change a job just
-    before it starts. A job waits until it `is_ready` or the executor is idle. Meanwhile, later jobs that are ready may
-    overtake it.
+    `may_start` is polled. Once it returns False, no new job starts, but running jobs finish. `adjust` may change a job
+    just before it starts. A job waits until it `is_ready` or the executor is idle. Meanwhile, later jobs that are ready
+    may overtake it.
     """
     remaining = iter(jobs)
     waiting = list(islice(remaining, 1))
@@ -61,13 +61,13 @@ def work_off(
                 waiting.extend(islice(remaining, 1))
         if executor.busy:
             for row in executor.wait(TICK):
-                tell(row)
+                on_result(row)
 
 
 def until(
     jobs: Iterable[Job], executor: Executor, wanted: Callable[[ResultRow], bool], cpu: float = inf
 ) -> tuple[Sequence[ResultRow], bool]:
-    """Run jobs until a result satisfies `wanted`, or their total CPU time exceeds `cpu` seconds.
+    """Run jobs until a result satisfies `is_match`, or their total CPU time exceeds `cpu` seconds.
 
     Return the rows in job order, up to and including the first match, and whether there was a match.
     """

@@ -88,11 +88,11 @@ def ending_early(test: Test) -> Test:
 
 
 def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
-    """Yield `name=value` for the test's settings that vary among the tests with the same `SHOWN` fields."""
-    alike = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in SHOWN)]
+    """Yield `name=value` for the test's settings that vary among the tests with the same `TABLE_FIELDS` fields."""
+    similar = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in SHOWN)]
     for name, option in OPTIONS.items():
         value = getattr(test, name)
-        if option.help and value and any(getattr(each, name) != value for each in alike):
+        if option.help and value and any(getattr(each, name) != value for each in similar):
             if option.convert is arguments.pairs:
                 yield variant(None, value)
             else:

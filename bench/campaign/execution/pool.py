@@ -50,8 +50,8 @@ Forking: TypeAlias = Callable[[], AbstractContextManager[object]]
 class Limits:
     """The time and memory limits of one test.
 
-    `seconds` is CPU time, so that a busy machine causes no timeouts. A hung test is killed after `STILL` times as much
-    wall time. For a real-time test, `seconds` is wall time, added to the test's planned duration.
+    `seconds` is CPU time, so that a busy machine causes no timeouts. A hung test is killed after `WALL_TIME_FACTOR`
+    times as much wall time. For a real-time test, `seconds` is wall time, added to the test's planned duration.
     """
 
     seconds: float = 600.0
@@ -159,9 +159,11 @@ class Pool:
             worker.interrupt()
 
     def _over(self, worker: "_Worker") -> ResultRow | None:
-        """Handle a worker's output or exit. Return its job's final row, or None if no job has finished."""
+        """Read from a worker. Return its job's final row, or None if no job has finished."""
         lines = worker.lines()
-        for line in lines or ():
+        if lines is None:
+            return self._handle_exit(worker)
+        for line in lines:
             row = msgspec.json.decode(line.removeprefix(EARLY), type=ResultRow)
             if not line.startswith(EARLY):
                 self._working.remove(worker)
@@ -169,18 +171,22 @@ class Pool:
                 return row if row.tested else worker.last_row(row)
             worker.known = row
             self.early(row)
-        if lines is not None:
-            return None
+        return None
+
+    def _handle_exit(self, worker: "_Worker") -> ResultRow | None:
+        """Retry the job of a worker that has died, or return its final row."""
         if worker not in self._working:  # It was killed while idle.
             self._end(worker)
             return None
-        job, chances = worker.job, worker.chances - 1
+
+        job = worker.job
+        attempts_left = worker.chances - 1
         code, error_text = self._end(worker, GRACE)
         if worker.given_up:
             return worker.last_row(without_result(job, INTERRUPTED, "the run was abandoned"))
-        if chances and worker.known is None:
+        if attempts_left and worker.known is None:
             self.begin(job)
-            self._working[-1].chances = chances
+            self._working[-1].chances = attempts_left
             return None
         sentence = f"the process ended {ending(code)}" + (f": {error_text}" if error_text else "")
         return worker.last_row(without_result(job, DIED, sentence))
@@ -190,16 +196,17 @@ class Pool:
         job = worker.job
         limit = self._limits.seconds + job.shrink_seconds
         elapsed = time.monotonic() - worker.begun
-        late = (
-            elapsed > limit + job.test.time / SECOND if job.alone else elapsed > STILL * limit or worker.cpu() > limit
-        )
-        if late:
-            grade, sentence = TIMED_OUT, f"the run did not finish within {limit:,.0f} s"
+        if job.alone:
+            has_timed_out = elapsed > limit + job.test.time / SECOND
+        else:
+            has_timed_out = elapsed > STILL * limit or worker.cpu() > limit
+
+        if has_timed_out:
+            grade = TIMED_OUT
+            sentence = f"the run did not finish within {limit:,.0f} s"
         elif worker.memory() > self._limits.bytes:
-            grade, sentence = (
-                OUT_OF_MEMORY,
-                f"the run used more than {self._limits.bytes / 1024**2:,.0f} MiB of memory",
-            )
+            grade = OUT_OF_MEMORY
+            sentence = f"the run used more than {self._limits.bytes / 1024**2:,.0f} MiB of memory"
         else:
             return None
         self._end(worker)
@@ -245,7 +252,9 @@ class _Worker:
 
     def begin(self, job: Job) -> None:
         """Send a job to the worker."""
-        self.job, self.begun, self.chances = job, time.monotonic(), CHANCES
+        self.job = job
+        self.begun = time.monotonic()
+        self.chances = CHANCES
         self.known = None
         self._cpu = cpu_of(self._process.pid, ended_children=True)
         self._log.seek(0)  # Both processes share the file offset.
@@ -292,7 +301,7 @@ class _Worker:
         return pages * os.sysconf("SC_PAGE_SIZE")
 
     def end(self, patience: float) -> tuple[int, str]:
-        """Wait up to `patience` seconds, then kill the worker. Return its exit code and error message, if any."""
+        """Wait up to `timeout` seconds, then kill the worker. Return its exit code and error message, if any."""
         with suppress(OSError):
             self._jobs.close()
         with suppress(subprocess.TimeoutExpired):

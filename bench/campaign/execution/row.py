@@ -167,8 +167,8 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def other_warnings(self) -> list[str]:
         """The run's warnings that are not shown as an ignored failure or as a caveat."""
-        shown = {*self.ignored, *(caveat.text for caveat in self.caveats)}
-        return [text for text in self.run_warnings if text not in shown]
+        reported = {*self.ignored, *(caveat.text for caveat in self.caveats)}
+        return [text for text in self.run_warnings if text not in reported]
 
     @property
     def is_doubted(self) -> bool:
@@ -185,14 +185,15 @@ class ResultRow(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RerunRow(ResultRow, frozen=True, kw_only=True):
-    """One line of `repeats.jsonl`: a run outside the plan. `of` identifies its example, and `repeats` its purpose."""
+    """One line of `repeats.jsonl`: a run outside the plan. `of` identifies the example that was rerun."""
 
     of: str
-    repeats: Repeated
+    repeats: Repeated = msgspec.field(name="repeats")
     test: Test
 
     @property
     def has_looked(self) -> bool:
         """Whether the rerun passed, and also hit every crash or suspension point of its example's failure."""
-        blamed = self.test.plan.blamed if self.test.plan else ()
-        return self.passed and set(blamed) <= set(self.sites.tried + self.sites.stalled if self.sites else ())
+        required = self.test.plan.blamed if self.test.plan else ()
+        reached = self.sites.tried + self.sites.stalled if self.sites else ()
+        return self.passed and set(required) <= set(reached)

@@ -35,8 +35,10 @@ class SearchJobs:
         campaign: Path | None = None,
         only: Collection[RunKind] = get_args(RunKind),
     ) -> None:
-        self._runs, self._tests = runs, len(tests) or 1
+        self._runs = runs
+        self._tests = len(tests) or 1
         self._chooses_workload = {index for index, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
+        # A test that can have only random faults needs no scheduler, and only a traced test has a coverage table.
         kinds = [kinds_of(job.test) for job in tests]
         searched = {index: job for index, job in enumerate(tests) if kinds[index] != ("drawn",)}
         self._keys = {index: key_of(job.test) for index, job in searched.items() if is_traced(job.test)}
@@ -44,9 +46,9 @@ class SearchJobs:
             write_tables(campaign, {key: read_table(runs, key) for key in self._keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
         for index, job in searched.items():
-            wanted = [kind for kind in kinds[index] if kind in only]
+            allowed_kinds = [kind for kind in kinds[index] if kind in only]
             table = read_table(campaign or runs, self._keys[index]) if index in self._keys else CoverageTable()
-            self._schedulers[index] = Scheduler(job.test, wanted, table, job.fixed)
+            self._schedulers[index] = Scheduler(job.test, allowed_kinds, table, job.fixed)
 
     def is_ready(self, job: Job) -> bool:
         """Return whether all runs that this job depends on have finished."""
@@ -61,8 +63,8 @@ class SearchJobs:
         if index not in self._schedulers:
             return job
         turn = self._schedulers[index].next_test(number, job.test)
-        blames = turn.test.plan is not None
-        return replace(_with_test(job, turn.test), effort=turn.effort, blames=blames, unplaced=turn.unplaced)
+        localizes = turn.test.plan is not None
+        return replace(_with_test(job, turn.test), effort=turn.effort, blames=localizes, unplaced=turn.unplaced)
 
     def tell(self, row: ResultRow) -> None:
         """Report a finished job to its scheduler."""

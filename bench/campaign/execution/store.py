@@ -109,10 +109,10 @@ def held_place(campaign: Path, number: int) -> Path:
     return campaign / HELD / str(number)
 
 
-def create(runs: Path, about: CampaignMetadata) -> Path:
+def create(runs: Path, metadata: CampaignMetadata) -> Path:
     """Create a campaign directory with its metadata. On failure, remove it and raise RunDirectoryError."""
-    data = msgspec.json.format(msgspec.json.encode(about, order="deterministic"), indent=2)
-    name = about.name
+    data = msgspec.json.format(msgspec.json.encode(metadata, order="deterministic"), indent=2)
+    name = metadata.name
     last = max(_found(runs, name), default=0)  # Pruning leaves gaps in the numbers.
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
@@ -140,18 +140,18 @@ def read_about(directory: Path) -> CampaignMetadata:
     """Read `campaign.json`. Raises RunDirectoryError on failure."""
     path = directory / CAMPAIGN
     try:
-        about = msgspec.json.decode(path.read_bytes(), type=CampaignMetadata)
+        metadata = msgspec.json.decode(path.read_bytes(), type=CampaignMetadata)
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
         raise RunDirectoryError(f"{path}: not a valid campaign file: {error}") from None
-    if about.version > VERSION:
+    if metadata.version > VERSION:
         raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade to read it")
-    return about
+    return metadata
 
 
 def read_labels(directory: Path) -> Labels:
-    """The labels of a campaign; empty if they cannot be read. Unlike `read_about`, it loads no system."""
+    """The labels of a campaign; empty if they cannot be read. Unlike `read_metadata`, it loads no system."""
     return decoded(directory / CAMPAIGN, Labels) or Labels()
 
 

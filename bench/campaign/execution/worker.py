@@ -33,20 +33,22 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
         if value is not None:
             os.environ[name] = value
     signal.signal(signal.SIGINT, signal.default_int_handler)  # Background processes inherit an ignored SIGINT.
-    jobs, results = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    jobs = os.fdopen(os.dup(0), "rb")
+    results = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # Systems under test must not read the job stream,
     os.dup2(2, 1)  # or write to the result stream.
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(OBJECTS)
 
-    def answer(row: ResultRow, prefix: bytes = EARLY) -> None:
+    def send(row: ResultRow, prefix: bytes = EARLY) -> None:
         with blocked():  # A partial line would corrupt the next one too.
             results.write(prefix + as_json(row) + b"\n")
             results.flush()
 
     for line in jobs:
-        answer(_row(decoder.decode(line), answer), b"")
+        row = _row(decoder.decode(line), send)
+        send(row, prefix=b"")
         gc.collect()  # This test's garbage is still in the CPU cache, and a long run leaves some in old generations.
 
 

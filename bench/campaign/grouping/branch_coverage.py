@@ -18,7 +18,8 @@ EXCLUDED: Final = (r"\bBroken\(", r"raise NotImplementedError", r"\bassert_never
 
 def branches(arcs: Mapping[str, Collection[tuple[int, int]]]) -> Branches:
     """Summarize branch coverage within functions. Module-level code runs before any test, and is excluded."""
-    reports, total, missing = _reports(arcs), 0, 0
+    reports = _reports(arcs)
+    total = missing = 0
     unreached: list[Unreached] = []
     for file, report in reports.items():
         source = _Source(file)
@@ -54,7 +55,8 @@ class _Source:
     def __init__(self, file: str) -> None:
         with tokenize.open(file) as opened:
             text = opened.read()
-        self._file, self._lines = file, text.split("\n")
+        self._file = file
+        self._lines = text.split("\n")
         self._nodes = list(ast.walk(ast.parse(text)))
         forks = (node for node in self._nodes if isinstance(node, ast.If | ast.While | ast.For | ast.AsyncFor))
         self._forks: dict[int, ast.If | ast.While | ast.For | ast.AsyncFor | ast.match_case]
@@ -63,7 +65,8 @@ class _Source:
 
     def unreached(self, name: str, function: Mapping[str, Any]) -> Iterator[Unreached]:
         """Yield the start of each unreached region of a function. Branches inside such a region are omitted."""
-        executed, missing = set(function["executed_lines"]), set(function["missing_lines"])
+        executed = set(function["executed_lines"])
+        missing = set(function["missing_lines"])
         if missing and not executed:
             functions = (node for node in self._nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
             around = (node.lineno for node in functions if node.lineno <= min(missing) <= (node.end_lineno or 0))

@@ -38,7 +38,8 @@ class CaveatCounts:
             return
         self._passed[row.system] += 1
         for caveat in row.caveats:
-            group, example = (row.system, caveat.code), (row.seed, caveat.text)
+            group = (row.system, caveat.code)
+            example = (row.seed, caveat.text)
             self._counts[group] += 1
             self._examples[group] = min(example, self._examples.get(group, example))
 

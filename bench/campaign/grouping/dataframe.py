@@ -37,8 +37,10 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     planned = [job.test for job in read_about(Path(directory)).plan.tests]
     tests = [_columns_of(test) for test in planned]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
-    of_tests = (name for test in tests for name in test)
-    names = dict.fromkeys((*ResultRow.__struct_fields__, "passed", *TESTED, *of_tests, "verdict", "mode", "fail_on"))
+    test_columns = (name for test in tests for name in test)
+    names = dict.fromkeys(
+        (*ResultRow.__struct_fields__, "passed", *TESTED, *test_columns, "verdict", "mode", "fail_on")
+    )
     del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
     for columns, test in zip(tests, planned, strict=True):
         columns.update(mode=test.mode, fail_on=test.fail_on)

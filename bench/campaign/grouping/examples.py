@@ -30,7 +30,7 @@ MOST_RESERVED: Final = 0.5
 
 @dataclass(frozen=True)
 class ExampleSaver:
-    """Plans the jobs that save `examples` runs per signature and shrink the first. `at_once` jobs run concurrently."""
+    """Plans the jobs that save `examples` runs per signature and shrink the first."""
 
     directory: Path
     plan: CampaignPlan
@@ -43,12 +43,12 @@ class ExampleSaver:
         """Return the seconds to reserve after the last test for the failures seen so far."""
         needed = []
         groups_to_save = self.tally.groups.values() if self.examples else ()
-        for group in groups_to_save:
-            row = group.examples[0]
+        for bucket in groups_to_save:
+            row = bucket.examples[0]
             if not self.plan.job_of(row).alone:
-                shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if group.failed else 0.0
-                measuring = MEASURING * row.seconds * group.failed
-                needed.append(shrinking + measuring + KEEPING * row.seconds * len(group.examples))
+                shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if bucket.failed else 0.0
+                measuring = MEASURING * row.seconds if bucket.failed else 0.0
+                needed.append(shrinking + measuring + KEEPING * row.seconds * len(bucket.examples))
         in_parallel = max(sum(needed) / max(1, self.at_once), max(needed, default=0.0))
         return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
 
@@ -57,16 +57,19 @@ class ExampleSaver:
 
         The second list starts with runs that show the same anomaly in a different operation. They are shrunk too.
         """
-        first, repeated, others = list[Job](), list[Job](), list[Job]()
+        first = list[Job]()
+        repeated = list[Job]()
+        others = list[Job]()
         anomalies = set()
-        for group in self.tally.sorted():
+        for bucket in self.tally.sorted():
             anomaly = (
-                group.symptom.system,
-                group.symptom.bug,
-                group.symptom.place or anomaly_of(group),
+                bucket.symptom.system,
+                bucket.symptom.bug,
+                bucket.symptom.place or anomaly_of(bucket),
             )
-            simplest, *rest = group.examples
-            (repeated if anomaly in anomalies else first).extend(self._job(simplest, shrink=group.failed))
+            simplest, *rest = bucket.examples
+            jobs = repeated if anomaly in anomalies else first
+            jobs.extend(self._job(simplest, shrink=bucket.failed))
             anomalies.add(anomaly)
             others += [job for row in rest for job in self._job(row, shrink=False)]
         return first, repeated + others
@@ -83,7 +86,8 @@ class ExampleSaver:
 
     def _job(self, row: ResultRow, *, shrink: bool) -> Iterator[Job]:
         """Yield a job if the run still needs saving or shrinking. Real-time runs are saved as they run."""
-        directory, job = place_of(self.directory, self.plan, row), self.plan.job_of(row)
+        directory = place_of(self.directory, self.plan, row)
+        job = self.plan.job_of(row)
         seconds = self.shrink_seconds if shrink and not (directory / SHRUNK_DIR / REPORT).exists() else 0.0
         if not job.alone and (seconds or not (directory / REPORT).exists()):
             yield replace(job, directory=str(directory), coverage=False, shrink_seconds=seconds)
@@ -98,7 +102,8 @@ def place_of(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
 
 def stored_at(directory: Path, plan: CampaignPlan, row: ResultRow) -> Path:
     """Return the run's directory, or its temporary one if the campaign was interrupted before saving it."""
-    saved, held = place_of(directory, plan, row), held_place(directory, row.number)
+    saved = place_of(directory, plan, row)
+    held = held_place(directory, row.number)
     return held if held.is_dir() and not (saved / REPORT).exists() else saved
 
 
@@ -111,7 +116,7 @@ def put_in_place(row: ResultRow, where: Path) -> None:
 
 def remove_others(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
     """Delete the saved runs that simpler examples have replaced."""
-    wanted = {place_of(directory, plan, row) for group in tally.groups.values() for row in group.examples}
+    examples = {place_of(directory, plan, row) for bucket in tally.groups.values() for row in bucket.examples}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:
-        if path not in wanted:
+        if path not in examples:
             shutil.rmtree(path, ignore_errors=True)

@@ -100,7 +100,8 @@ def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Family, ...] 
     """Return the type of each fault that the failure requires, or None if unknown."""
     if results.violation is None:
         return None
-    record, trace = results.record, results.record.story
+    record = results.record
+    trace = results.record.story
     if not record.faults_begun or (trace is not None and trace.needs_no_fault):
         return ()
     if trace is None or not is_shrunk:
@@ -112,7 +113,8 @@ def explanation_of(row: ResultRow, directory: Path | None) -> Explanation:
     """Read the run saved in `directory`, if there is one."""
     if directory is None or not (directory / REPORT).exists():
         return Explanation(row)
-    recorded, smallest = read_results(directory), read_results(directory / SHRUNK_DIR)
+    recorded = read_results(directory)
+    smallest = read_results(directory / SHRUNK_DIR)
     if recorded is None or _differs(recorded, row):  # Nondeterministic code may fail in another way.
         return Explanation(row, directory / REPORT)
     if recorded.violation is None and row.found_by:

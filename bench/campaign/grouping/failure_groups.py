@@ -1,4 +1,9 @@
-"""Merges failure signatures that appear to have one cause. In doubt they stay separate, so that no bug is hidden."""
+"""Merges failure signatures that appear to have one cause.
+
+The tally has one bucket of runs per signature, but one bug often has several signatures: a stale value may be seen by a
+`get` in one run and by a `cas` in another. Each bucket becomes a `Part`, and `belongs_to` decides which parts form a
+`FailureGroup`. In doubt they stay separate, so that no bug is hidden.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -127,11 +132,15 @@ class FailureGroup:
         return "still there" if any(part.group.is_old for part in self.parts) else "new"
 
 
-def causes_of(tally: Tally, place_of: PlaceOf) -> list[FailureGroup]:
+def causes_of(tally: Tally, locate_run: PlaceOf) -> list[FailureGroup]:
     """Merge the tally's buckets into failure groups, and return them in display order."""
-    parts = [Part(group, explanation_of(group.examples[0], place_of(group.examples[0]))) for group in tally.sorted()]
+    parts = [
+        Part(bucket, explanation_of(bucket.examples[0], locate_run(bucket.examples[0]))) for bucket in tally.sorted()
+    ]
     groups: list[list[Part]] = []
-    for part in sorted(parts, key=lambda each: (each.explanation.needs is None, -each.group.count)):
+    # The first part represents its group, so prefer one whose required faults are known, and then a frequent one.
+    parts.sort(key=lambda part: (part.explanation.needs is None, -part.group.count))
+    for part in parts:
         matching = next((others for others in groups if belongs_to(part, others)), None)
         if matching is None:
             groups.append([part])
@@ -157,16 +166,16 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     return _end_alike(part, others[0])
 
 
-def anomaly_of(group: SignatureBucket) -> Origin:
+def anomaly_of(bucket: SignatureBucket) -> Origin:
     """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
-    origin = group.symptom.origin
-    if not (group.failed or group.examples[0].reason_code):
-        return Origin(origin.finder, group.name)
+    origin = bucket.symptom.origin
+    if not (bucket.failed or bucket.examples[0].reason_code):
+        return Origin(origin.finder, bucket.name)
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 
 
-def _must_agree(group: SignatureBucket) -> tuple[object, ...]:
-    return group.symptom.system, group.symptom.bug, group.symptom.place, group.known, group.failed
+def _must_agree(bucket: SignatureBucket) -> tuple[object, ...]:
+    return bucket.symptom.system, bucket.symptom.bug, bucket.symptom.place, bucket.known, bucket.failed
 
 
 def _end_alike(one: Part, other: Part) -> bool:
@@ -175,7 +184,8 @@ def _end_alike(one: Part, other: Part) -> bool:
     If no code was traced, they must also show the same anomaly. Otherwise both must violate invariants, or fail the
     same checker. Crashes with different exceptions are different bugs.
     """
-    first, second = one.explanation, other.explanation
+    first = one.explanation
+    second = other.explanation
     if first.needs is None or second.needs is None:
         return False
     if _kinds(first.needs) != _kinds(second.needs) or first.calls != second.calls:

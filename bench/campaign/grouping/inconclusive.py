@@ -19,10 +19,11 @@ def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
     """
     if not tally.count:
         return "no new test was run" if has_repeats else "nothing was tested"
-    groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
-    inconclusive = sum((group.tests for group in groups), Counter[int]())
+    buckets = (bucket for bucket in tally.groups.values() if bucket.is_inconclusive and not bucket.known)
+    inconclusive = sum((bucket.tests for bucket in buckets), Counter[int]())
     for index, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
-        kind, grades = configuration.kind, configuration.grades
+        kind = configuration.kind
+        grades = configuration.grades
         runs = f"{pluralize(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
             return f"nothing was tested in {runs}"

@@ -1,4 +1,8 @@
-"""Failure signatures (`symptom` in the code), and their matching against earlier campaigns and `known` patterns."""
+"""Failure signatures, and their matching against earlier campaigns and `known` patterns.
+
+Releases have renamed some failures. A `known` pattern or a stored campaign may use any of the former names, so matching
+tries all of them.
+"""
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -41,40 +45,41 @@ class FailureSignature:
 
     @property
     def keys(self) -> set[Hashable]:
-        """The key, and the texts by which a campaign history without origins may know this symptom."""
+        """The key, and the texts by which a campaign history without origins may know this signature."""
         texts = () if self.place else self.wordings
         return {self.key, *((self.system, self.bug, "text", each) for each in texts)}
 
     @property
     def wordings(self) -> list[str]:
         """The cause as this version and as earlier versions have stored it."""
-        causes = filter(None, (self.cause, self.formerly))
-        versions = dict.fromkeys(each for cause in causes for each in (cause, *former_causes(cause)))
+        failure_groups = filter(None, (self.cause, self.formerly))
+        versions = dict.fromkeys(each for cause in failure_groups for each in (cause, *former_causes(cause)))
         return [*versions, *map(legacy.title, versions)]
 
 
-def is_known(symptom: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
-    """Whether a pattern matches a name or a wording of the symptom, with or without one of its system's names."""
+def is_known(signature: FailureSignature, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+    """Whether a pattern matches a name or a wording of the signature, with or without one of its system's names."""
     if not patterns:
         return False
-    if symptom.origin.reason == LOST and legacy.origin_of(symptom.formerly).reason in MAYBE_STALE:
-        symptom = replace(symptom, formerly="")  # A pattern for stale reads never hides a witnessed loss.
-    former_names = [legacy.name_of(symptom.cause, [symptom.origin.finder])]
-    former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
-    if symptom.origin.finder in INCONCLUSIVE:
-        former_names += [legacy.name_of(each, ()) for each in former_causes(symptom.cause)]
-    aliases = (*_missed_write_names(symptom, name), *_in_other_workload(symptom.cause))
-    causes = (name, group_name(name), *former_names, *aliases, *symptom.wordings)
-    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
-    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
+    if signature.origin.reason == LOST and legacy.origin_of(signature.formerly).reason in MAYBE_STALE:
+        signature = replace(signature, formerly="")  # A pattern for stale reads never hides a witnessed loss.
+    former_names = [legacy.name_of(signature.cause, [signature.origin.finder])]
+    if signature.formerly:
+        former_names.append(legacy.name_of_run(signature.formerly))
+    if signature.origin.finder in INCONCLUSIVE:
+        former_names += [legacy.name_of(candidate, ()) for candidate in former_causes(signature.cause)]
+    aliases = (*_missed_write_names(signature, name), *_in_other_workload(signature.cause))
+    failure_names = (name, group_name(name), *former_names, *aliases, *signature.wordings)
+    names = (*failure_names, *(f"{system}: {text}" for system in systems for text in failure_names))
+    return any(candidate == pattern or fnmatchcase(candidate, pattern) for candidate in names for pattern in patterns)
 
 
-def _missed_write_names(symptom: FailureSignature, name: str) -> list[str]:
+def _missed_write_names(signature: FailureSignature, name: str) -> list[str]:
     """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness."""
-    operations = [symptom.operation] if symptom.operation and name != LOST else ["read", "get", symptom.operation]
+    operations = [signature.operation] if signature.operation and name != LOST else ["read", "get", signature.operation]
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
-    causes = [f"{symptom.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
-    return [*anomalies, *causes, *map(legacy.title, causes)]
+    failure_groups = [f"{signature.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
+    return [*anomalies, *failure_groups, *map(legacy.title, failure_groups)]
 
 
 def _in_other_workload(cause: str) -> list[str]:

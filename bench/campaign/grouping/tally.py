@@ -38,7 +38,7 @@ class ConfigurationKey(NamedTuple):
 
 @dataclass
 class Runs:
-    """The runs of one test of the plan, whose `kind` is that of the first. A search may vary the workload later."""
+    """The runs of one test of the plan. `configuration` is that of the first run; a search may vary the workload."""
 
     kind: ConfigurationKey
     grades: Counter[str] = field(default_factory=Counter)
@@ -55,10 +55,7 @@ class Runs:
 
 @dataclass
 class SignatureBucket:
-    """The runs with one failure signature. `examples` holds the simplest ones, best first.
-
-    `count` is the number of planned runs, and `repeats` the number of reruns.
-    """
+    """The runs with one failure signature. `examples` holds the simplest ones, and `count` excludes reruns."""
 
     symptom: FailureSignature
     system_name: str
@@ -91,6 +88,15 @@ class SignatureBucket:
         return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
 
     @property
+    def outcome(self) -> str:
+        """The word under which the summary line counts these runs."""
+        if self.known:
+            return "known"
+        if self.failed:
+            return "failed"
+        return "inconclusive" if self.is_inconclusive else self.examples[0].grade
+
+    @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
         """The key for sorting groups: known ones last, then new before old, failures before others, frequent first."""
         return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
@@ -117,7 +123,7 @@ class Tally:
     ) -> None:
         self.kinds: dict[ConfigurationKey, Counter[str]] = {}
         self.groups: dict[tuple[FailureSignature, bool], SignatureBucket] = {}
-        """By symptom, and by whether a `known` pattern matches: a pattern never covers a run that it does not match."""
+        """By signature and by whether a `known` pattern matches, so that a pattern covers only matching runs."""
         self.runs: dict[int, Runs] = {}
         """By the test's index in the plan."""
         self.codes: Counter[int] = Counter()
@@ -150,9 +156,9 @@ class Tally:
         """Count a planned run. Return its bucket if the run created it."""
         self.count += 1
         self.ended = max(self.ended, row.at)
-        index, kind = self._kind_of(row)
-        self.runs.setdefault(index, Runs(kind)).add(row)
-        self.kinds.setdefault(kind, Counter())[row.grade] += 1
+        index, configuration = self._kind_of(row)
+        self.runs.setdefault(index, Runs(configuration)).add(row)
+        self.kinds.setdefault(configuration, Counter())[row.grade] += 1
         self.operations[row.system] += row.operations
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, RunCounts()) + row.tested
@@ -176,9 +182,11 @@ class Tally:
     def add_repeat(self, row: ResultRow) -> SignatureBucket | None:
         """Like `add`, for a rerun. Only failures get a bucket, because reruns are allowed to be inconclusive."""
         self.ended = max(self.ended, row.at)
-        has_failed = row.exit_code == INVALID
-        self.repeats["failed" if has_failed else "passed" if row.passed else "inconclusive"] += 1
-        return self._add_symptom(row, is_test=False) if has_failed else None
+        if row.exit_code != INVALID:
+            self.repeats["passed" if row.passed else "inconclusive"] += 1
+            return None
+        self.repeats["failed"] += 1
+        return self._add_symptom(row, is_test=False)
 
     def runs_of(self, tests: Iterable[int]) -> int:
         """The number of runs of the tests with these positions in the plan."""
@@ -230,13 +238,11 @@ class Tally:
     def outcome(self) -> str:
         """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 rerun failed`."""
         counts = Counter({"passed": self.grades["valid"], "failed": 0})
-        for group in self.groups.values():
-            other = "inconclusive" if group.is_inconclusive else group.examples[0].grade
-            counts["known" if group.known else "failed" if group.failed else other] += group.count
+        for bucket in self.groups.values():
+            counts[bucket.outcome] += bucket.count
         tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no run finished"
-        return ", ".join(
-            (tests, *(f"{pluralize(count, 'rerun')} {word}" for word, count in sorted(self.repeats.items())))
-        )
+        reruns = [f"{pluralize(count, 'rerun')} {word}" for word, count in sorted(self.repeats.items())]
+        return ", ".join((tests, *reruns))
 
     @property
     def longest_test(self) -> float:
@@ -256,14 +262,18 @@ class Tally:
     @property
     def headings(self) -> tuple[str, ...]:
         """The fields of `ConfigurationKey` that the table shows: the options only if a test has some."""
-        return ConfigurationKey._fields if any(kind.options for kind in self.kinds) else ConfigurationKey._fields[:-1]
+        return (
+            ConfigurationKey._fields
+            if any(configuration.options for configuration in self.kinds)
+            else ConfigurationKey._fields[:-1]
+        )
 
     def variants(self, system: str) -> dict[str, Counter[str]]:
         """Return a system's verdict counts, by options."""
         by_options: dict[str, Counter[str]] = {}
-        for kind, grades in sorted(self.kinds.items()):
-            if kind.system == system:
-                by_options.setdefault(kind.options, Counter()).update(grades)
+        for configuration, grades in sorted(self.kinds.items()):
+            if configuration.system == system:
+                by_options.setdefault(configuration.options, Counter()).update(grades)
         return by_options
 
     @property
@@ -273,7 +283,7 @@ class Tally:
 
     def sorted(self) -> Iterator[SignatureBucket]:
         """Return the buckets in display order."""
-        return iter(sorted(self.groups.values(), key=lambda group: group.rank))
+        return iter(sorted(self.groups.values(), key=lambda bucket: bucket.rank))
 
     def _kind_of(self, row: ResultRow) -> tuple[int, ConfigurationKey]:
         """Return the plan index and the configuration of a row's test."""
@@ -282,27 +292,31 @@ class Tally:
         return index, ConfigurationKey(row.system, row.workload, row.faults, options)
 
     def _add_symptom(self, row: ResultRow, *, is_test: bool) -> SignatureBucket | None:
-        symptom, (index, kind) = FailureSignature.of(row), self._kind_of(row)
+        """Add a run that did not pass. `is_test` is false for a rerun. Return the bucket if it is new."""
+        signature = FailureSignature.of(row)
+        index, configuration = self._kind_of(row)
         families = frozenset(row.tested.episodes if row.tested else ())
-        known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
-        is_first = (symptom, known) not in self.groups
+        known = is_known(signature, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+        is_first = (signature, known) not in self.groups
         if is_first:
-            is_old = self._before is not None and any(each in self._before for each in symptom.keys)
+            is_old = self._before is not None and any(each in self._before for each in signature.keys)
             new = self._before is not None and not is_old
-            self.groups[symptom, known] = SignatureBucket(
-                symptom, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
+            self.groups[signature, known] = SignatureBucket(
+                signature, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
             )
-        group = self.groups[symptom, known]
-        group.count += is_test
-        group.repeats += not is_test
-        group.kinds[kind] += is_test
-        group.tests[index] += is_test
-        group.families &= families
-        if not row.command or all(_run_of(row) != _run_of(each) for each in group.examples):
-            insort(group.examples, row, key=lambda each: each.cost)
-        del group.examples[self._keep :]
-        self.codes[0 if group.known else row.exit_code] += 1
-        return group if is_first else None
+
+        bucket = self.groups[signature, known]
+        planned_runs = 1 if is_test else 0  # A rerun still creates the counters' keys.
+        bucket.count += planned_runs
+        bucket.repeats += 1 - planned_runs
+        bucket.kinds[configuration] += planned_runs
+        bucket.tests[index] += planned_runs
+        bucket.families &= families
+        if not row.command or all(_run_of(row) != _run_of(each) for each in bucket.examples):
+            insort(bucket.examples, row, key=lambda each: each.cost)
+        del bucket.examples[self._keep :]
+        self.codes[0 if bucket.known else row.exit_code] += 1
+        return bucket if is_first else None
 
 
 def shown_name(system: str, names: Mapping[str, str]) -> str:

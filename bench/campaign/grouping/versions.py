@@ -28,7 +28,7 @@ class Tally:
         return self.found + self.passed
 
     def add(self, grade: str, found_by: Collection[str], wanted: Collection[str], directory: Path | None) -> None:
-        """Count a run. It reproduces the failure if it fails one of the `wanted` checks."""
+        """Count a run. It reproduces the failure if it fails one of these `checks`."""
         if set(found_by) & set(wanted):
             self.found += 1
             self.example = self.example or directory
@@ -39,7 +39,7 @@ class Tally:
 
     def __str__(self) -> str:
         others = ", ".join(f"{count} {outcome}" for outcome, count in self.others.items())
-        runs = f"{self.found} of {self.runs} run{'s' * (self.runs != 1)}"
+        runs = f"{self.found} of {self.runs} run{'' if self.runs == 1 else 's'}"
         return f"{self.label}: {runs}" + (f" (not counted: {others})" if others else "")
 
 
@@ -59,5 +59,5 @@ def comparisons(tallies: Sequence[Tally]) -> Iterator[str]:
 def fisher(one: Tally, other: Tally) -> float:
     """Return the two-sided p-value of Fisher's exact test for equal failure rates."""
     failures = one.found + other.found
-    ways = [comb(one.runs, share) * comb(other.runs, failures - share) for share in range(failures + 1)]
-    return sum(each for each in ways if each <= ways[one.found]) / sum(ways)
+    weights = [comb(one.runs, share) * comb(other.runs, failures - share) for share in range(failures + 1)]
+    return sum(weight for weight in weights if weight <= weights[one.found]) / sum(weights)

@@ -24,19 +24,20 @@ TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped"
 def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: float = 0.0) -> str:
     """Return the XML. Each configuration without a failure also gets a passing test case."""
     tally = triage.tally
-    with_cause = {kind for cause in triage.causes if not is_tolerated(triage, cause) for kind in cause.kinds}
+    failed_configurations = {
+        configuration for group in triage.causes if not is_tolerated(triage, group) for configuration in group.kinds
+    }
     cases = [
-        _of_kind(kind, tally.name_of(kind.system), grades["valid"])
-        for kind, grades in sorted(tally.kinds.items())
-        if kind not in with_cause
+        _of_kind(configuration, tally.name_of(configuration.system), grades["valid"])
+        for configuration, grades in sorted(tally.kinds.items())
+        if configuration not in failed_configurations
     ]
     cases += _of_causes(triage)
     if interrupted:
-        cases.append(case := Element("testcase", classname=sanitize_text(name), name="all tests have run"))
-        SubElement(case, "failure", message=f"interrupted after {pluralize(tally.count, 'run')}")
+        cases.append(_failing_case(name, "all tests have run", f"interrupted after {pluralize(tally.count, 'run')}"))
     if triage.objection and all(case.find("failure") is None for case in cases):
-        cases.append(case := Element("testcase", classname=sanitize_text(name), name="enough was tested"))
-        SubElement(case, "failure", message=triage.objection)
+        cases.append(_failing_case(name, "enough was tested", triage.objection))
+
     outcomes = Counter(outcome.tag for case in cases for outcome in case)
     size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{seconds or tally.ended:.3f}"}
     suites = Element("testsuites", {"name": sanitize_text(name), **size})
@@ -48,8 +49,16 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     return tostring(suites, encoding="unicode") + "\n"
 
 
-def _of_kind(kind: ConfigurationKey, system: str, runs: int) -> Element:
-    case = Element("testcase", classname=sanitize_text(system), name=sanitize_text(", ".join(filter(None, kind[1:]))))
+def _failing_case(campaign: str, name: str, message: str) -> Element:
+    case = Element("testcase", classname=sanitize_text(campaign), name=name)
+    SubElement(case, "failure", message=message)
+    return case
+
+
+def _of_kind(configuration: ConfigurationKey, system: str, runs: int) -> Element:
+    case = Element(
+        "testcase", classname=sanitize_text(system), name=sanitize_text(", ".join(filter(None, configuration[1:])))
+    )
     SubElement(case, "system-out").text = f"{runs} valid"
     return case
 
@@ -58,37 +67,35 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
     """Yield a test case per group. Duplicate names are numbered, because CI servers would show only one of them."""
     name_counts: Counter[tuple[str, str]] = Counter()
 
-    def case(cause: FailureGroup | TrackedFailure, tag: str, message: str, lines: Iterable[str]) -> Element:
-        name = sanitize_text(f"{cause.name}, bug {cause.bug}" if cause.bug else cause.name)
-        name_counts[cause.system_name, name] += 1
-        number = name_counts[cause.system_name, name]
-        element = Element(
-            "testcase", classname=sanitize_text(cause.system_name), name=name + f" ({number})" * (number > 1)
-        )
+    def case(group: FailureGroup | TrackedFailure, tag: str, message: str, lines: Iterable[str]) -> Element:
+        name = sanitize_text(f"{group.name}, bug {group.bug}" if group.bug else group.name)
+        name_counts[group.system_name, name] += 1
+        number = name_counts[group.system_name, name]
+        if number > 1:
+            name += f" ({number})"
+        element = Element("testcase", classname=sanitize_text(group.system_name), name=name)
         outcome = SubElement(element, tag, {} if tag == "system-out" else {"message": message})
         outcome.text = "\n".join(map(printable, filter(None, lines)))
         return element
 
-    for cause in triage.causes:
-        example = cause.explanation
-        message = (
-            f"{f'{cause.count} × ' if cause.count else ''}{verdict_name(example.row.grade)}: "
-            f"{sanitize_text(example.sentence)}"
-        )
-        title = ", ".join(filter(None, (counted_name(cause), mark(triage, cause))))
-        tests = cause.options and f"with {cause.options}"
-        tag = "skipped" if is_tolerated(triage, cause) else TAGS.get(triage.status(cause), "failure")
-        yield case(cause, tag, message, (title, tests, repeated(cause), *_example(cause)))
-    for each in triage.absent:
-        status = status_name(each.status)
-        message = f"{status}: {sanitize_text(each.cause.examples[0].sentence)}"
-        tag = TAGS.get(each.status, "failure")
-        yield case(each.cause, tag, message, (f"{status}: {each.cause.full_name}", *absence(each)))
+    for group in triage.causes:
+        example = group.explanation
+        count = f"{group.count} × " if group.count else ""
+        message = f"{count}{verdict_name(example.row.grade)}: {sanitize_text(example.sentence)}"
+        title = ", ".join(filter(None, (counted_name(group), mark(triage, group))))
+        options = group.options and f"with {group.options}"
+        tag = "skipped" if is_tolerated(triage, group) else TAGS.get(triage.status(group), "failure")
+        yield case(group, tag, message, (title, options, repeated(group), *_example(group)))
+    for unseen in triage.absent:
+        status = status_name(unseen.status)
+        message = f"{status}: {sanitize_text(unseen.cause.examples[0].sentence)}"
+        tag = TAGS.get(unseen.status, "failure")
+        yield case(unseen.cause, tag, message, (f"{status}: {unseen.cause.full_name}", *absence(unseen)))
 
 
-def _example(cause: FailureGroup) -> Iterator[str]:
+def _example(group: FailureGroup) -> Iterator[str]:
     """Yield the counterexample, trace, reproduction command and report path of the group's example."""
-    example = cause.explanation
+    example = group.explanation
     if example.results is not None and example.results.violation is not None:
         yield from (line.text for line in violation_lines(example.results.violation))
     if example.results is not None and example.story is not None:

@@ -8,6 +8,7 @@ from splitbrain.reports.formatting.labels import status_name
 from splitbrain.reports.formatting.text import printable, sanitize_text
 from splitbrain.reports.model.assertions import shares_sentence
 
+from ..grouping.failure_groups import FailureGroup
 from ..tracking.triage import Triage
 from .terminal import absence, counted_name, faults, listed_causes, mark, repeated, table, tested_sentence
 
@@ -34,19 +35,26 @@ def markdown(name: str, triage: Triage) -> str:
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
-    for cause in listed_causes(triage):
-        example = cause.explanation
-        tests = f" (with {_cell(cause.options)})" if cause.options else ""
-        title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
-        lines += ["", title, "", _cell(example.sentence)]
-        lines += ["", f"{repeated(cause)}."] if cause.repeats else []
-        lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
-        lines += ["", f"    {printable(example.first_command)}"]
-    for each in triage.absent:
-        tests = f" (with {_cell(each.cause.options)})" if each.cause.options else ""
-        evidence = _escaped(printable(" ".join(absence(each))))
-        lines += ["", f"**{_cell(each.cause.full_name)}**{tests}, {status_name(each.status)}", "", evidence]
+    for group in listed_causes(triage):
+        lines += _group_lines(triage, group)
+    for unseen in triage.absent:
+        options = f" (with {_cell(unseen.cause.options)})" if unseen.cause.options else ""
+        evidence = _escaped(printable(" ".join(absence(unseen))))
+        lines += ["", f"**{_cell(unseen.cause.full_name)}**{options}, {status_name(unseen.status)}", "", evidence]
     return "\n".join(lines) + "\n"
+
+
+def _group_lines(triage: Triage, group: FailureGroup) -> list[str]:
+    example = group.explanation
+    options = f" (with {_cell(group.options)})" if group.options else ""
+    title = ", ".join(filter(None, (f"**{_cell(counted_name(group))}**{options}", mark(triage, group))))
+    lines = ["", title, "", _cell(example.sentence)]
+    if group.repeats:
+        lines += ["", f"{repeated(group)}."]
+    if label_and_faults := faults(group):
+        lines += ["", _escaped(": ".join(label_and_faults))]
+    lines += ["", f"    {printable(example.first_command)}"]
+    return lines
 
 
 def _row(cells: Sequence[str]) -> str:

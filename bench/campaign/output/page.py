@@ -37,8 +37,11 @@ def overview(
 
     `shrinking` returns the reason why an example was not fully shrunk.
     """
-    tally, causes = triage.tally, listed_causes(triage)
-    groups = [_group(directory, plan, triage, cause, shrinking(cause.explanation.row)) for cause in causes[:MOST]]
+    tally = triage.tally
+    failure_groups = listed_causes(triage)
+    groups = [
+        _group(directory, plan, triage, group, shrinking(group.explanation.row)) for group in failure_groups[:MOST]
+    ]
     groups += [_absent_group(directory, triage, each) for each in triage.absent[: MOST - len(groups)]]
     systems = [
         view.SystemCoverage(tally.name_of(system), tested, tally.coverage.get(system), tally.assertions.get(system, ()))
@@ -47,17 +50,21 @@ def overview(
     verdict, tone = VERDICTS.get(triage.exit_code, ("INCONCLUSIVE", "unsure"))
     if triage.shortfall and triage.exit_code == VALID:
         verdict, tone = "INCOMPLETE", "unsure"
+
     runs = number_of(plan.size or tally.count, "run")
+    if plan.size not in (None, tally.count):
+        runs = f"{tally.count:,} of {runs}"
+
     return view.Overview(
         name=directory.name,
         verdict=verdict,
         tone=tone,
-        extent=f"{tally.count:,} of " * (plan.size not in (None, tally.count)) + f"{runs} in {spent}",
+        extent=f"{runs} in {spent}",
         title="; ".join(filter(None, (triage.headline or _without_causes(tally), triage.caveat))),
         outcome=tally.outcome,
         grades=counted(tally),
         groups=groups,
-        omitted_groups=len(causes) + len(triage.absent) - len(groups),
+        omitted_groups=len(failure_groups) + len(triage.absent) - len(groups),
         runs=list(_runs(directory, plan, tally)),
         total_runs=tally.count,
         systems=systems,
@@ -77,54 +84,59 @@ def redirect_to(directory: Path) -> str:
 
 
 def _without_causes(tally: Tally) -> str:
-    return "No run failed" if tally.groups else "All runs passed" if tally.count else "No run finished"
+    if tally.groups:
+        return "No run failed"
+    return "All runs passed" if tally.count else "No run finished"
 
 
 def _group(
-    directory: Path, plan: CampaignPlan, triage: Triage, cause: FailureGroup, unfinished: str
+    directory: Path, plan: CampaignPlan, triage: Triage, group: FailureGroup, unfinished: str
 ) -> view.FailureGroupRow:
-    example, status = cause.explanation, triage.status(cause)
+    example = group.explanation
+    status = triage.status(group)
     commands = [("Reproduce", example.command)]
     is_minimized = example.is_shrunk and example.needs is not None and not unfinished
-    if example.report and cause.failed and not is_minimized and not plan.job_of(example.row).alone:
+    if example.report and group.failed and not is_minimized and not plan.job_of(example.row).alone:
         run = example.report.parent / (SHRUNK_DIR if example.is_shrunk else "")
         commands.append(("Shrink", replay_command(run, "shrink")))
-    earlier, runs = triage.earlier.get(cause.symptom), triage.tally.runs_of(cause.tests)
-    earlier_marks = earlier.status_history if earlier else {}
-    marks = earlier_marks | {directory.name: StatusEntry(status, cause.count, cause.repeats, runs)}
+
+    earlier = triage.earlier.get(group.symptom)
+    runs = triage.tally.runs_of(group.tests)
+    earlier_entries = earlier.status_history if earlier else {}
+    entries = earlier_entries | {directory.name: StatusEntry(status, group.count, group.repeats, runs)}
     return view.FailureGroupRow(
         status=status,
         tone=tone_of(status),
-        name=cause.name,
+        name=group.name,
         summary=example.sentence,
-        system=cause.system_name,
-        options=cause.options,
-        failures=cause.count,
+        system=group.system_name,
+        options=group.options,
+        failures=group.count,
         runs=runs,
-        required_faults=needs(cause),
+        required_faults=needs(group),
         report=_report_url(directory, plan, example.row),
-        trend=trend(marks, triage.memory),
-        details=[(label, text) for label, text in _details(plan, cause, unfinished) if text],
+        trend=trend(entries, triage.memory),
+        details=[(label, text) for label, text in _details(plan, group, unfinished) if text],
         commands=commands,
-        examples=[(row.seed, _report_url(directory, plan, row)) for row in cause.examples],
+        examples=[(row.seed, _report_url(directory, plan, row)) for row in group.examples],
     )
 
 
-def _details(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> Iterator[tuple[str, str]]:
-    yield "Workload", ", ".join(sorted({kind.workload for kind in cause.kinds}))
-    yield "Location", cause.explanation.place
-    yield "Also seen as", "; ".join(cause.other_names)
-    if cause.repeats:
-        yield "Failed reruns", f"{cause.repeats:,}"
-    if not needs(cause) and (common := faults(cause)):
+def _details(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> Iterator[tuple[str, str]]:
+    yield "Workload", ", ".join(sorted({kind.workload for kind in group.kinds}))
+    yield "Location", group.explanation.place
+    yield "Also seen as", "; ".join(group.other_names)
+    if group.repeats:
+        yield "Failed reruns", f"{group.repeats:,}"
+    if not needs(group) and (common := faults(group)):
         yield common
-    if cause.failed:
-        yield "Example", _size(plan, cause, unfinished)
+    if group.failed:
+        yield "Example", _size(plan, group, unfinished)
 
 
-def _size(plan: CampaignPlan, cause: FailureGroup, unfinished: str) -> str:
+def _size(plan: CampaignPlan, group: FailureGroup, unfinished: str) -> str:
     """Describe how far the example was shrunk, or why it was not. `unfinished` is the shrinker's own reason."""
-    example = cause.explanation
+    example = group.explanation
     if example.results is not None and example.recorded_size is not None:
         is_smaller = example.results.size != example.recorded_size
         size = shrinkage(example.results.size, example.recorded_size) if is_smaller else "Could not be shrunk further"
@@ -149,17 +161,20 @@ def _absent_group(directory: Path, triage: Triage, absent: UnseenFailure) -> vie
 def _runs(directory: Path, plan: CampaignPlan, tally: Tally) -> Iterator[view.ListedRun]:
     """The runs to list, failures first."""
     examples = {row.number for group in tally.groups.values() for row in group.examples}
-    rows, counts, variants = [], Counter[str](), plan.variants
+    variants = plan.variants
+    rows = []
+    counts: Counter[str] = Counter()
     for row in read_rows(directory):
         counts[row.grade] += 1
         if counts[row.grade] <= MOST or row.number in examples:
             rows.append(row)
     for row in sorted(rows, key=lambda row: (row.passed, row.exit_code != INVALID, row.number)):
         configuration = (row.workload, row.faults, variants[row.number % len(variants)])
+        problem = row.name if row.exit_code == INVALID else row.sentence
         yield view.ListedRun(
             seed=row.seed,
             verdict=row.grade,
-            failure=row.name if row.exit_code == INVALID else "" if row.passed else row.sentence,
+            failure="" if row.passed else problem,
             system=tally.name_of(row.system),
             configuration=" · ".join(filter(None, configuration)),
             operations=row.operations,

@@ -30,33 +30,33 @@ def saved_example(report: Path | None) -> SavedExample:
 
 
 def remembered_group(
-    cause: TrackedFailure, memory: FailureDatabase, example: SavedExample, url: str
+    tracked: TrackedFailure, failure_db: FailureDatabase, example: SavedExample, url: str
 ) -> FailureGroupRow:
     """The row of a group as of the newest campaign."""
-    points = trend(cause.status_history, memory)
+    points = trend(tracked.status_history, failure_db)
     return FailureGroupRow(
-        status=cause.status,
-        tone=tone_of(cause.status),
-        name=cause.name,
-        summary=example.summary or cause.examples[0].sentence,
-        system=cause.system_name,
-        options=cause.options,
+        status=tracked.status,
+        tone=tone_of(tracked.status),
+        name=tracked.name,
+        summary=example.summary or tracked.examples[0].sentence,
+        system=tracked.system_name,
+        options=tracked.options,
         failures=points[-1].failures,
         runs=points[-1].runs,
         required_faults=example.required_faults,
         report=url,
         trend=points,
-        details=[("Last seen", cause.last_seen)],
+        details=[("Last seen", tracked.last_seen)],
     )
 
 
-def trend(marks: Mapping[str, StatusEntry], memory: FailureDatabase) -> list[TrendPoint]:
-    """One point per remembered campaign, oldest first."""
+def trend(entries: Mapping[str, StatusEntry], failure_db: FailureDatabase) -> list[TrendPoint]:
+    """Return one point per retained campaign run, oldest first."""
     points = []
-    for campaign in (night.directory for night in memory.nights):
-        if mark := marks.get(campaign):
-            tone = "unsure" if mark.status == "not seen" else tone_of(mark.status)
-            points.append(TrendPoint(campaign, mark.status, tone, mark.tests, mark.repeats, mark.runs))
+    for campaign in (campaign_run.directory for campaign_run in failure_db.nights):
+        if entry := entries.get(campaign):
+            tone = "unsure" if entry.status == "not seen" else tone_of(entry.status)
+            points.append(TrendPoint(campaign, entry.status, tone, entry.tests, entry.repeats, entry.runs))
         else:
             points.append(TrendPoint(campaign))
     return points

@@ -49,11 +49,11 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     rate = done / seconds if seconds > 0 else 0.0
     if left is None and size is not None and rate:
         left = (size - tally.count) / rate
-    of = "" if size is None else f" of {size:,}"
-    ends = "" if left is None else f"; {length(left)} left"
+    total = "" if size is None else f" of {size:,}"
+    remaining = "" if left is None else f"; {length(left)} left"
     if not done:
-        return f"{tally.count:,}{of} runs finished{_clock(seconds, left)}"
-    return f"{tally.count:,}{of} runs, {rate:.{0 if rate >= 10 else 1}f} per second{ends}; {counted(tally)}"
+        return f"{tally.count:,}{total} runs finished{_clock(seconds, left)}"
+    return f"{tally.count:,}{total} runs, {rate:.{0 if rate >= 10 else 1}f} per second{remaining}; {counted(tally)}"
 
 
 def repeating_progress(done: int, size: int, seconds: float, left: float | None) -> str:
@@ -82,20 +82,20 @@ def length(seconds: float) -> str:
     return f"{max(0, seconds):.0f} s"
 
 
-def cause_lines(group: SignatureBucket) -> list[Line]:
+def cause_lines(bucket: SignatureBucket) -> list[Line]:
     """Announce the first occurrence of a failure signature. Inconclusive runs are not announced."""
-    if group.is_inconclusive:
+    if bucket.is_inconclusive:
         return []
-    row = group.examples[0]
-    is_repeat = isinstance(row, RerunRow)
-    labels = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
-    mark = next((word for word, applies in labels if applies), "found")
-    seed = f"seed {row.seed}, rerun" if is_repeat else f"seed {row.seed}"
+    row = bucket.examples[0]
+    is_rerun = isinstance(row, RerunRow)
+    labels = (("known", bucket.known), ("still there", bucket.is_old), ("new", bucket.new and not is_rerun))
+    status = next((word for word, applies in labels if applies), "found")
+    seed = f"seed {row.seed}, rerun" if is_rerun else f"seed {row.seed}"
     text = (
-        f"{mark}: {verdict_label(row.grade)} {sanitize_text(group.system_name)}: "
-        f"{sanitize_text(group_name(group.name))} ({seed})"
+        f"{status}: {verdict_label(row.grade)} {sanitize_text(bucket.system_name)}: "
+        f"{sanitize_text(group_name(bucket.name))} ({seed})"
     )
-    return [Line(text, "dim" if group.known else TONES.get(row.grade, "unsure"))]
+    return [Line(text, "dim" if bucket.known else TONES.get(row.grade, "unsure"))]
 
 
 def table(tally: Tally) -> list[tuple[str, ...]]:
@@ -143,7 +143,9 @@ def digest(triage: Triage) -> Iterator[Line]:
 def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
     has_passed = tally.count and not any(tally.codes) and not interrupted
-    tone: Tone = "bad" if tally.failures else "good" if has_passed else "unsure"
+    tone: Tone = "good" if has_passed else "unsure"
+    if tally.failures:
+        tone = "bad"
     ending = "; the search was interrupted" if interrupted else ""
     return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}{ending}", tone, verdict=True)
 
@@ -152,28 +154,31 @@ def verdict_line(triage: Triage, spent: str) -> Line:
     """The outcome of a campaign, such as `1 new failure group, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
     text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
     is_doubtful = triage.exit_code or triage.shortfall
-    tone: Tone = "bad" if triage.exit_code == INVALID else "unsure" if is_doubtful else "good"
+    tone: Tone = "unsure" if is_doubtful else "good"
+    if triage.exit_code == INVALID:
+        tone = "bad"
     return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
 
 
 def listed_causes(triage: Triage) -> list[FailureGroup]:
     """The groups to show. Inconclusive runs are only counted, unless there are too many for the campaign to pass."""
-    return [cause for cause in triage.causes if triage.objection or not cause.is_inconclusive]
+    return [group for group in triage.causes if triage.objection or not group.is_inconclusive]
 
 
 def _causes(triage: Triage, lines_of: Callable[[FailureGroup, str], Iterator[Line]]) -> Iterator[Line]:
-    causes = listed_causes(triage)
-    for cause in causes[:MOST]:
+    failure_groups = listed_causes(triage)
+    for group in failure_groups[:MOST]:
         yield Line("")
-        yield from lines_of(cause, mark(triage, cause))
-    if len(causes) > MOST:
+        yield from lines_of(group, mark(triage, group))
+    if len(failure_groups) > MOST:
         yield Line("")
-        yield Line(f"… and {len(causes) - MOST:,} more failure groups in the report", "dim")
-    for each in triage.absent[:MOST]:
+        yield Line(f"… and {len(failure_groups) - MOST:,} more failure groups in the report", "dim")
+    for unseen in triage.absent[:MOST]:
         yield Line("")
-        yield Line(f"{status_name(each.status)}: {sanitize_text(each.cause.full_name)}", tone_of(each.status))
-        yield from (Line(f"  with {sanitize_text(each.cause.options)}", "dim"),) if each.cause.options else ()
-        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence(each))
+        yield Line(f"{status_name(unseen.status)}: {sanitize_text(unseen.cause.full_name)}", tone_of(unseen.status))
+        if unseen.cause.options:
+            yield Line(f"  with {sanitize_text(unseen.cause.options)}", "dim")
+        yield from (Line(f"  {sanitize_text(sentence, 1_000)}") for sentence in absence(unseen))
 
 
 def tested_sentence(tested: RunCounts) -> str:
@@ -232,31 +237,33 @@ def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
         yield Line(sanitize_text(text, 1_000), "plain" if share.met else "unsure")
 
 
-def mark(triage: Triage, cause: FailureGroup) -> str:
+def mark(triage: Triage, group: FailureGroup) -> str:
     """Return a group's status label, such as `new`. In a campaign's first run, only known groups have one."""
-    if cause.known or (triage.previous and cause.failed):
-        return status_name(triage.status(cause))
-    return "" if not triage.previous else "new" if cause.new else "still there"
+    if group.known or (triage.previous and group.failed):
+        return status_name(triage.status(group))
+    if not triage.previous:
+        return ""
+    return "new" if group.new else "still there"
 
 
-def is_tolerated(triage: Triage, cause: FailureGroup) -> bool:
+def is_tolerated(triage: Triage, group: FailureGroup) -> bool:
     """Return whether the group consists of inconclusive runs within the campaign's limit."""
-    return cause.is_inconclusive and not (cause.known or triage.caveat)
+    return group.is_inconclusive and not (group.known or triage.caveat)
 
 
-def counted_name(cause: FailureGroup) -> str:
+def counted_name(group: FailureGroup) -> str:
     """Return a title such as `3 × raft: stale read`. A group seen only in reruns has no count."""
-    return f"{cause.count:,} × {cause.full_name}" if cause.count else cause.full_name
+    return f"{group.count:,} × {group.full_name}" if group.count else group.full_name
 
 
-def repeated(cause: FailureGroup) -> str:
+def repeated(group: FailureGroup) -> str:
     """Describe how many reruns reproduced the failure. Return "" if none did."""
-    return f"{number_of(cause.repeats, 'rerun')} of earlier examples reproduced it" if cause.repeats else ""
+    return f"{number_of(group.repeats, 'rerun')} of earlier examples reproduced it" if group.repeats else ""
 
 
-def needs(cause: FailureGroup) -> str:
+def needs(group: FailureGroup) -> str:
     """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
-    return fault_list(cause.explanation.needs)
+    return fault_list(group.explanation.needs)
 
 
 def fault_list(needed: tuple[str, ...] | None) -> str:
@@ -266,35 +273,35 @@ def fault_list(needed: tuple[str, ...] | None) -> str:
     return "none" if needed == () else listed
 
 
-def faults(cause: FailureGroup) -> tuple[str, str] | None:
+def faults(group: FailureGroup) -> tuple[str, str] | None:
     """Return a label and the required faults, or else the faults common to all the group's runs, or else None."""
-    if needs(cause):
-        return "Required faults", needs(cause)
-    if not cause.failed or not cause.families:
+    if needs(group):
+        return "Required faults", needs(group)
+    if not group.failed or not group.families:
         return None
-    label = "Faults in its run" if cause.count + cause.repeats == 1 else "Faults in all its runs"
-    return label, ", ".join(sorted(cause.families))
+    label = "Faults in its run" if group.count + group.repeats == 1 else "Faults in all its runs"
+    return label, ", ".join(sorted(group.families))
 
 
 def absence(absent: UnseenFailure) -> Iterator[str]:
     """Explain why a tracked failure that did not recur is resolved or still open."""
-    cause = absent.cause
-    failures, runs = cause.frequency
-    yield f"Seen in {failures:,} of {number_of(runs, 'run')}, most recently in campaign {cause.last_seen}."
+    group = absent.cause
+    failures, runs = group.frequency
+    yield f"Seen in {failures:,} of {number_of(runs, 'run')}, most recently in campaign {group.last_seen}."
     if absent.status == "not tested":
-        yield f"This campaign does not test {cause.system_name}{f' with the bug {cause.bug}' if cause.bug else ''}."
+        yield f"This campaign does not test {group.system_name}{f' with the bug {group.bug}' if group.bug else ''}."
         return
     yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
-    if cause.repeats.failures and cause.repeats.passes:
-        before = f"{cause.repeats.failures:,} of {number_of(cause.repeats.runs, 'run')}"
-        yield f"With other seeds, its faults failed in {before} before, and in 0 of {cause.repeats.passes:,} since."
-    passed = f"Since then, {number_of(cause.passes_since_seen, 'relevant run')} passed"
+    if group.repeats.failures and group.repeats.passes:
+        before = f"{group.repeats.failures:,} of {number_of(group.repeats.runs, 'run')}"
+        yield f"With other seeds, its faults failed in {before} before, and in 0 of {group.repeats.passes:,} since."
+    passed = f"Since then, {number_of(group.passes_since_seen, 'relevant run')} passed"
     if absent.status == "gone":
         yield f"{passed}."
     else:
-        yield f"{passed}; up to {missing_passes(cause):,} more must pass before it counts as resolved."
+        yield f"{passed}; up to {missing_passes(group):,} more must pass before it counts as resolved."
     if absent.status == "not seen":
-        yield f'To let the campaign pass until then, add "{cause.full_name}" to `known` in the campaign file.'
+        yield f'To let the campaign pass until then, add "{group.full_name}" to `known` in the campaign file.'
 
 
 def _repeated_examples(rows: Sequence[RerunRow]) -> Iterator[str]:
@@ -310,18 +317,18 @@ def _repeated_examples(rows: Sequence[RerunRow]) -> Iterator[str]:
         yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
 
 
-def _brief_cause(cause: FailureGroup, label: str) -> Iterator[Line]:
+def _brief_cause(group: FailureGroup, label: str) -> Iterator[Line]:
     """Yield a line such as `new  3 × paxos: lost write (bug lazy-disk); required faults: kill`, and a command."""
-    example = cause.explanation
+    example = group.explanation
     prefix = f"{label}  " if label else ""
     indent = " " * max(2, len(prefix))
-    text = sanitize_text(counted_name(cause), 400)
-    if cause.options:
-        text += f" ({sanitize_text(cause.options)})"
+    text = sanitize_text(counted_name(group), 400)
+    if group.options:
+        text += f" ({sanitize_text(group.options)})"
     if example.needs is not None:
-        text += f"; required faults: {needs(cause)}"
-    yield Line(prefix + text, "dim" if cause.known else TONES.get(example.row.grade, "unsure"))
-    if not cause.failed or example.report is None:
+        text += f"; required faults: {needs(group)}"
+    yield Line(prefix + text, "dim" if group.known else TONES.get(example.row.grade, "unsure"))
+    if not group.failed or example.report is None:
         yield Line(f"{indent}seed {example.row.seed}: {sanitize_text(example.sentence, 1_000)}")
     if example.place:
         yield Line(f"{indent}location: {sanitize_text(example.place, 1_000)}")
@@ -329,27 +336,28 @@ def _brief_cause(cause: FailureGroup, label: str) -> Iterator[Line]:
     yield Line(indent + command, "command")
 
 
-def _cause(cause: FailureGroup, label: str) -> Iterator[Line]:
-    shown = cause.explanation
-    tone: Tone = "dim" if cause.known else TONES.get(shown.row.grade, "unsure")
-    yield Line(", ".join(filter(None, (sanitize_text(counted_name(cause), 400), label))), tone)
-    if cause.options:
-        yield Line(f"  with {sanitize_text(cause.options)}", "dim")
-    if cause.repeats:
-        yield Line(f"  {repeated(cause)}", "dim")
-    if cause.other_names:
-        yield Line(f"  also seen as {sanitize_text('; '.join(cause.other_names))}", "dim")
-    if shown.sentence:
-        yield Line(
-            f"  seed {shown.row.seed}{', shrunk' if shown.is_shrunk else ''}: {sanitize_text(shown.sentence, 1_000)}"
-        )
-    if shown.place:
-        yield Line(f"  location: {sanitize_text(shown.place, 1_000)}")
-    if shown.needs is not None:
-        yield Line(f"  required faults: {needs(cause)}")
-    yield Line(f"  {shown.command}", "command")
+def _cause(group: FailureGroup, label: str) -> Iterator[Line]:
+    example = group.explanation
+    tone: Tone = "dim" if group.known else TONES.get(example.row.grade, "unsure")
+    yield Line(", ".join(filter(None, (sanitize_text(counted_name(group), 400), label))), tone)
+    if group.options:
+        yield Line(f"  with {sanitize_text(group.options)}", "dim")
+    if group.repeats:
+        yield Line(f"  {repeated(group)}", "dim")
+    if group.other_names:
+        yield Line(f"  also seen as {sanitize_text('; '.join(group.other_names))}", "dim")
+    if example.sentence:
+        shrunk = ", shrunk" if example.is_shrunk else ""
+        yield Line(f"  seed {example.row.seed}{shrunk}: {sanitize_text(example.sentence, 1_000)}")
+    if example.place:
+        yield Line(f"  location: {sanitize_text(example.place, 1_000)}")
+    if example.needs is not None:
+        yield Line(f"  required faults: {needs(group)}")
+    yield Line(f"  {example.command}", "command")
 
 
 def _clock(seconds: float, left: float | None) -> str:
-    ends = "" if left is None else f", {length(left)} left" if left > 0 else ", past the time limit"
+    ends = ""
+    if left is not None:
+        ends = f", {length(left)} left" if left > 0 else ", past the time limit"
     return f"; {seconds // 60:.0f}:{int(seconds % 60):02} elapsed{ends} (Ctrl-C keeps the results)"

@@ -13,18 +13,22 @@ from .tracker import watches
 
 
 class CampaignRun:
-    """`before` is the failure database of the earlier campaign runs. `keep` is the example count per signature."""
+    """`earlier_db` is the failure database of the earlier campaign runs. `keep` is the example count per signature."""
 
-    def __init__(self, directory: Path, about: CampaignMetadata, before: FailureDatabase, keep: int = 1) -> None:
-        self.directory, self.about, self.plan, self.before = directory, about, about.plan, before
-        self.watches = [watch for cause in before.causes for watch in watches(cause, about)]
+    def __init__(self, directory: Path, metadata: CampaignMetadata, before: FailureDatabase, keep: int = 1) -> None:
+        self.directory = directory
+        self.about = metadata
+        self.plan = metadata.plan
+        self.before = before
+        self.watches = [tracker for tracked in before.causes for tracker in watches(tracked, metadata)]
         self.repeats: list[RerunRow] = []
         self.started = 0.0
-        self.tally = Tally(keep, self if before.nights else None, about.known, self.plan.variants, about.names)
+        earlier_keys = self if before.nights else None  # See `__contains__`: reruns can add keys later.
+        self.tally = Tally(keep, earlier_keys, metadata.known, self.plan.variants, metadata.names)
 
     def __contains__(self, key: object) -> bool:
         """Return whether the signature key belongs to an unresolved group from an earlier campaign run."""
-        return any(key in watch.keys and watch.cause.status != "gone" for watch in self.watches)
+        return any(key in tracker.keys and tracker.cause.status != "gone" for tracker in self.watches)
 
     def add(self, row: ResultRow) -> SignatureBucket | None:
         """Count a run or rerun. Return its bucket if the row created it."""
@@ -34,8 +38,8 @@ class CampaignRun:
         self.repeats.append(row)
         if row.repeats == "measure":
             return None
-        for watch in self.watches:
-            watch.add(row)
+        for tracker in self.watches:
+            tracker.add(row)
         return self.tally.add_repeat(row)
 
     def read(self) -> "CampaignRun":
@@ -51,8 +55,8 @@ class CampaignRun:
         in_real_time = [job.alone for job in self.plan.tests]
         for row in read_rows(self.directory):
             index = row.number % len(self.plan.tests)
-            symptom = None if row.passed else FailureSignature.of(row)
-            by_test[index].append(Outcome(None if in_real_time[index] else row.seed, row.operations, symptom))
+            signature = None if row.passed else FailureSignature.of(row)
+            by_test[index].append(Outcome(None if in_real_time[index] else row.seed, row.operations, signature))
         return by_test
 
     @property

@@ -36,7 +36,7 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     """An example run of a group. The first four fields come from its row. `directory` is relative to `runs/`, or ""."""
 
     cause: str
-    place: str = ""
+    place: str = msgspec.field(default="", name="place")
     formerly: str = ""
     name: str
     sentence: str
@@ -86,14 +86,14 @@ class RerunCounts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StatusEntry(msgspec.Struct, frozen=True):
-    """A group's status in one campaign run. `tests` and `repeats` count its failed runs and reruns.
+    """A group's status in one campaign run.
 
     `runs` counts all runs of the affected tests. Releases up to 0.7 did not store it.
     """
 
     status: Status
-    tests: int = 0
-    repeats: int = 0
+    tests: int = msgspec.field(default=0, name="tests")
+    repeats: int = msgspec.field(default=0, name="repeats")
     runs: int | None = None
 
     @property
@@ -117,7 +117,7 @@ class TrackedFailure(msgspec.Struct, frozen=True, kw_only=True):
     failed: bool = True
     examples: tuple[Example, ...]
     samples: tuple[Sample, ...] = ()
-    repeats: RerunCounts = RerunCounts()
+    repeats: RerunCounts = msgspec.field(default=RerunCounts(), name="repeats")
     passes_since_seen: int = msgspec.field(default=0, name="looked")
     last_seen: str
     status_history: dict[str, StatusEntry] = msgspec.field(default_factory=dict, name="marks")
@@ -151,23 +151,23 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     started: float
     outcome: str
     shortfall: str = ""
-    objection: str = ""
+    objection: str = msgspec.field(default="", name="objection")
 
 
 class FailureDatabase(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of `causes.json`. `nights` lists the campaign runs, oldest first."""
+    """The content of `causes.json`. The oldest campaign run comes first."""
 
     format: int = FORMAT
     name: str = ""
     next_seed: int = 0
-    nights: tuple[Summary, ...] = ()
-    causes: tuple[TrackedFailure, ...] = ()
+    nights: tuple[Summary, ...] = msgspec.field(default=(), name="nights")
+    causes: tuple[TrackedFailure, ...] = msgspec.field(default=(), name="causes")
 
     @property
     def counts(self) -> Counter[Status]:
         """The number of failure groups with each status in the latest campaign run."""
         newest = self.nights[-1].directory if self.nights else ""
-        return Counter(cause.status for cause in self.causes if newest in cause.status_history)
+        return Counter(tracked.status for tracked in self.causes if newest in tracked.status_history)
 
     @property
     def is_failing(self) -> bool:
@@ -193,23 +193,29 @@ def read_memory(directory: Path) -> FailureDatabase | None:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except (msgspec.DecodeError, UnicodeError) as error:
         raise RunDirectoryError(f"{path}: not a valid campaign history: {error}") from None
-    if not database.nights or not all(
-        cause.examples and cause.samples and cause.status_history for cause in database.causes
-    ):
+
+    are_groups_complete = all(
+        tracked.examples and tracked.samples and tracked.status_history for tracked in database.causes
+    )
+    if not database.nights or not are_groups_complete:
         raise RunDirectoryError(f"{path}: not a valid campaign history: it contains an empty list")
     return database
 
 
-def as_text(memory: FailureDatabase) -> str:
+def as_text(failure_db: FailureDatabase) -> str:
     """Encode the database as JSON. Keys are not sorted, because `status_history` is chronological."""
-    return msgspec.json.format(msgspec.json.encode(memory), indent=1).decode() + "\n"
+    return msgspec.json.format(msgspec.json.encode(failure_db), indent=1).decode() + "\n"
 
 
 def headline(counts: Counter[Status]) -> str:
     """For example `1 new failure group, 1 known`. Inconclusive runs are not counted."""
     parts: list[str] = []
-    for status in (each for each in STATUSES if counts[each] and each != "no verdict"):
-        noun = "" if parts else "failure group" if counts[status] == 1 else "failure groups"
+    for status in STATUSES:
+        if not counts[status] or status == "no verdict":
+            continue
+        noun = ""
+        if not parts:
+            noun = "failure group" if counts[status] == 1 else "failure groups"
         state = "open but not seen" if status == "not seen" else status_name(status)
         words = (state, noun) if status in ("new", "known") else (noun, state)
         parts.append(" ".join(filter(None, (f"{counts[status]:,}", *words))))
@@ -218,9 +224,13 @@ def headline(counts: Counter[Status]) -> str:
 
 def tone_of(status: Status) -> Tone:
     """Return the display colour of a status."""
-    return "bad" if status in FAILING else "good" if status == "gone" else "dim" if status == "known" else "unsure"
+    if status in FAILING:
+        return "bad"
+    if status == "gone":
+        return "good"
+    return "dim" if status == "known" else "unsure"
 
 
-def in_order(causes: Iterable[TrackedFailure]) -> list[TrackedFailure]:
+def in_order(failure_groups: Iterable[TrackedFailure]) -> list[TrackedFailure]:
     """Sort the groups by status, new ones first."""
-    return sorted(causes, key=lambda cause: STATUSES.index(cause.status))
+    return sorted(failure_groups, key=lambda tracked: STATUSES.index(tracked.status))

@@ -1,4 +1,8 @@
-"""Decides whether enough runs have passed for a failure group to count as resolved."""
+"""Decides whether enough runs have passed for a failure group to count as resolved.
+
+A rare bug often hides for a whole campaign run. So the passes since its last failure are compared with its earlier
+failure rate: a bug that failed 3 of 3 runs needs 3 passes, but one that failed 1 of 10 needs 190.
+"""
 
 from bisect import bisect_left
 from collections.abc import Container, Sequence
@@ -15,45 +19,42 @@ SIGNIFICANT: Final = 0.05
 
 
 class Outcome(NamedTuple):
-    """One run of a test. `symptom` is None if it passed, and `seed` is None if the run is not deterministic."""
+    """One run of a test. `signature` is None if it passed, and `seed` is None if the run is not deterministic."""
 
     seed: int | None
     operations: int
     symptom: FailureSignature | None
 
 
-def is_gone(cause: TrackedFailure) -> bool:
+def is_gone(tracked: TrackedFailure) -> bool:
     """Return whether the passes since the last failure would be unlikely if the bug were still present."""
-    return round(_chance(cause), 9) <= SIGNIFICANT
+    return round(_chance(tracked), 9) <= SIGNIFICANT
 
 
-def missing_passes(cause: TrackedFailure) -> int:
+def missing_passes(tracked: TrackedFailure) -> int:
     """Return how many more passes of the test with the highest failure rate would resolve the group."""
-    best = max(cause.samples, key=lambda each: each.failures / each.runs)
+    best = max(tracked.samples, key=lambda each: each.failures / each.runs)
 
     def is_enough(more: int) -> bool:
-        samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in cause.samples)
-        return is_gone(replace(cause, samples=samples))
+        samples = tuple(replace(each, passes=each.passes + more) if each is best else each for each in tracked.samples)
+        return is_gone(replace(tracked, samples=samples))
 
     return bisect_left(range(round(best.runs / SIGNIFICANT)), True, key=is_enough)
 
 
 def chance_of_none(failures: int, runs_before: int, runs_now: float) -> float:
-    """The probability that all failures fall into the earlier runs, if nothing has changed (Fisher's exact test).
-
-    It is 1 in 20 for 3 failures in 3 runs and 3 runs now, and also for 1 failure in 10 runs and 190 runs now.
-    """
+    """Return the probability that all failures fall into the earlier runs by chance (Fisher's exact test)."""
     return prod((runs_before - index) / (runs_before + runs_now - index) for index in range(failures))
 
 
-def with_failures(sample: Sample, outcomes: Sequence[Outcome], symptoms: Container[FailureSignature]) -> Sample:
+def with_failures(sample: Sample, outcomes: Sequence[Outcome], signatures: Container[FailureSignature]) -> Sample:
     """Update a sample after the failure occurred. Earlier passes now count as runs with the bug present."""
-    passes, seeds = round(sample.passes), _joined(*sample.seeds, *sample.passed_seeds)
+    passes = round(sample.passes)
+    seeds = _joined(*sample.seeds, *sample.passed_seeds)
     operations = sample.operations + passes * sample.operations // max(1, sample.runs)
     fresh = _fresh(outcomes, seeds)
-    failures = max(
-        1, sample.failures + sum(each.symptom in symptoms for each in fresh)
-    )  # The only failure may have been in a rerun.
+    new_failures = sum(outcome.symptom in signatures for outcome in fresh)
+    failures = max(1, sample.failures + new_failures)  # The only failure may have been in a rerun.
     return Sample(
         test=sample.test,
         failures=failures,
@@ -75,21 +76,29 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
     return replace(sample, passes=sample.passes + weight, passed_seeds=seeds), len(passed)
 
 
-def _chance(cause: TrackedFailure) -> float:
+def _chance(tracked: TrackedFailure) -> float:
     """Return the product of the p-values of each test, and of the example's fault schedule with other seeds.
 
     If that schedule never failed with other seeds, its passes count for its test instead. They are discounted if it may
     fail less often than the test: no failure in n runs is treated as half a failure in n + 1.
     """
-    repeats, (first, *others) = cause.repeats, cause.samples
-    weight = 0.0 if repeats.failures else min(1.0, first.runs / first.failures / 2 / (repeats.runs + 1))
-    first = replace(first, passes=first.passes + repeats.test_passes + weight * repeats.passes)
+    reruns = tracked.repeats
+    first, *others = tracked.samples
+    weight = 0.0
+    if not reruns.failures:
+        runs_per_failure = first.runs / first.failures
+        weight = min(1.0, runs_per_failure / 2 / (reruns.runs + 1))
+    first = replace(first, passes=first.passes + reruns.test_passes + weight * reruns.passes)
     of_tests = prod(chance_of_none(each.failures, each.runs, each.passes) for each in (first, *others))
-    return of_tests * chance_of_none(repeats.failures, repeats.runs, repeats.passes)
+    return of_tests * chance_of_none(reruns.failures, reruns.runs, reruns.passes)
 
 
 def _fresh(outcomes: Sequence[Outcome], counted: Seeds) -> list[Outcome]:
-    return [each for each in outcomes if each.seed is None or not any(a <= each.seed < b for a, b in counted)]
+    return [
+        outcome
+        for outcome in outcomes
+        if outcome.seed is None or not any(start <= outcome.seed < stop for start, stop in counted)
+    ]
 
 
 def _seeds(outcomes: Sequence[Outcome]) -> list[tuple[int, int]]:

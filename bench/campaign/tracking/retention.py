@@ -20,7 +20,8 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
     A campaign run that was killed, or made by an early release, has no database, so its results are counted again.
     Unreadable files are skipped and reported to `note`.
     """
-    database, to_recount = FailureDatabase(), list[Path]()
+    database = FailureDatabase()
+    to_recount = list[Path]()
     for directory in reversed(directories[-RETAINED_CAMPAIGNS:]):
         try:
             if stored := read_memory(directory):
@@ -39,20 +40,22 @@ def load_failure_db(directories: Sequence[Path], note: Callable[[str], None]) ->
     return database
 
 
-def prune(runs: Path, memory: FailureDatabase) -> None:
+def prune(runs: Path, failure_db: FailureDatabase) -> None:
     """Delete all but the latest `RETAINED_CAMPAIGNS` campaign runs, preserving the examples of open groups.
 
     Campaign runs of releases without pruning have no stored name, and are preserved. So are files added by users.
     """
-    wanted = {runs / each.directory for cause in memory.causes if cause.is_open for each in cause.examples}
-    for directory in campaigns(runs, memory.name)[:-RETAINED_CAMPAIGNS]:
-        if read_labels(directory).name != memory.name:
+    open_examples = {
+        runs / example.directory for tracked in failure_db.causes if tracked.is_open for example in tracked.examples
+    }
+    for directory in campaigns(runs, failure_db.name)[:-RETAINED_CAMPAIGNS]:
+        if read_labels(directory).name != failure_db.name:
             continue
         saved = {path.parent for path in directory.glob(f"*/{TEST}")}
-        for run in (*(saved - wanted), directory / HELD):
+        for run in (*(saved - open_examples), directory / HELD):
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
-            if saved.isdisjoint(wanted):
+            if saved.isdisjoint(open_examples):
                 for name in (ROWS, REPEATS, PAGE, CAUSES, SITES, CAMPAIGN):
                     (directory / name).unlink(missing_ok=True)
                 directory.rmdir()

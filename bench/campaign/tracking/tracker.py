@@ -38,12 +38,12 @@ class FailureTracker:
     """The state of one stored failure group during the current campaign run.
 
     Attributes:
-        cause: The group as it was stored.
-        about: The description of the current campaign run.
-        places: The indices of the plan's tests that run the group's system. Empty if it is no longer tested.
+        tracked: The group as it was stored.
+        metadata: The description of the current campaign run.
+        test_indices: The indices of the plan's tests that run the group's system. Empty if it is no longer tested.
         known: Whether the group matches one of the campaign's `known` patterns.
-        keys: The symptom keys that identify the group.
-        repeats: The results of rerunning its examples so far.
+        keys: The signature keys that identify the group.
+        reruns: The results of rerunning its examples so far.
     """
 
     cause: TrackedFailure
@@ -58,10 +58,10 @@ class FailureTracker:
             self.keys.update(self.keys_of(example))
 
     def keys_of(self, example: Example) -> set[Hashable]:
-        """Return the example's symptom keys for the current system. Its text is a key only if it has no origin."""
+        """Return the example's signature keys for the current system. Its text is a key only if it has no origin."""
         subject = self._test_at(self.places[0]) if self.places else self.cause
-        symptom = _symptom_of(example, subject.system, subject.bug)
-        return {symptom.key} if example.origin else symptom.keys
+        signature = _symptom_of(example, subject.system, subject.bug)
+        return {signature.key} if example.origin else signature.keys
 
     def add(self, rerun: RerunRow) -> None:
         """Record a rerun if it belongs to this group. If it reproduces an example, learn the failure's current key."""
@@ -71,8 +71,8 @@ class FailureTracker:
                 if rerun.repeats == "example" and rerun.exit_code == INVALID and _is_reproduction(rerun, example):
                     self.keys.add(FailureSignature.of(rerun).key)
 
-    def has(self, symptom: FailureSignature) -> bool:
-        return not self.keys.isdisjoint(symptom.keys)
+    def has(self, signature: FailureSignature) -> bool:
+        return not self.keys.isdisjoint(signature.keys)
 
     def fails_again(self, example: Example) -> bool:
         """Return whether a rerun of the example, with its original seed, had this group's failure."""
@@ -123,7 +123,7 @@ class FailureTracker:
         """Adapt a stored test to the current system. Return None if the result is invalid or must not run.
 
         The user's own clusters and hosts run only tests from the current plan. For them, return the nearest current
-        test with the stored seed, provided that the two tests are equivalent (see `setting_of`).
+        test with the stored seed, provided that the two tests are equivalent (see `equivalence_key`).
         """
         current = self._test_at(self.nearest(stored))
         system_fields = {name: getattr(current, name) for name in SYSTEM_FIELDS}
@@ -159,14 +159,14 @@ class FailureTracker:
         return rerun.exit_code == INVALID and self.has(FailureSignature.of(rerun))
 
 
-def watches(group: TrackedFailure, about: CampaignMetadata) -> Iterator[FailureTracker]:
+def watches(group: TrackedFailure, metadata: CampaignMetadata) -> Iterator[FailureTracker]:
     """Yield one tracker for the group, or split it in two if only some of its examples match a `known` pattern."""
-    indices = _test_indices(group, about)
-    system = about.plan.tests[indices[0]].test.system if indices else group.system
-    system_names = (group.system, group.system_name, system, about.names.get(system, system))
+    indices = _test_indices(group, metadata)
+    system = metadata.plan.tests[indices[0]].test.system if indices else group.system
+    system_names = (group.system, group.system_name, system, metadata.names.get(system, system))
     examples_by_known: dict[bool, list[Example]] = {}
     for example in group.examples:
-        known = is_known(_symptom_of(example, system, group.bug), example.name, system_names, about.known)
+        known = is_known(_symptom_of(example, system, group.bug), example.name, system_names, metadata.known)
         examples_by_known.setdefault(known, []).append(example)
     for known, examples in examples_by_known.items():
         subgroup = group
@@ -174,7 +174,7 @@ def watches(group: TrackedFailure, about: CampaignMetadata) -> Iterator[FailureT
             subgroup = replace(as_rarest(group), examples=tuple(examples))
         if examples[0] is not group.examples[0]:
             subgroup = replace(subgroup, repeats=RerunCounts())  # The rerun counts describe only the first example.
-        yield FailureTracker(subgroup, about, indices, known)
+        yield FailureTracker(subgroup, metadata, indices, known)
 
 
 def as_rarest(group: TrackedFailure) -> TrackedFailure:
@@ -208,13 +208,13 @@ def _is_reproduction(rerun: RerunRow, example: Example) -> bool:
     An edit can change a bug's origin, for example by renaming a function or rewording an invariant's message.
     The same test then still fails in the same nanosecond.
     """
-    symptom = FailureSignature.of(rerun)
+    signature = FailureSignature.of(rerun)
     stored_origin = _symptom_of(example, rerun.system, rerun.bug).origin
-    if symptom.origin.across_versions == stored_origin.across_versions:
+    if signature.origin.across_versions == stored_origin.across_versions:
         return True
     if example.origin is None:
-        return example.cause in symptom.wordings
-    is_same_kind = (symptom.origin.finder, symptom.origin.error) == (stored_origin.finder, stored_origin.error)
+        return example.cause in signature.wordings
+    is_same_kind = (signature.origin.finder, signature.origin.error) == (stored_origin.finder, stored_origin.error)
     return is_same_kind and rerun.failed_at == example.failed_at
 
 
@@ -225,16 +225,16 @@ def _without_search_options(stored: Mapping[str, Any]) -> Mapping[str, Any]:
     return {**stored, "options": [option for option in stored["options"] if option[0] != large_values.OPTION]}
 
 
-def _test_indices(group: TrackedFailure, about: CampaignMetadata) -> list[int]:
+def _test_indices(group: TrackedFailure, metadata: CampaignMetadata) -> list[int]:
     """Find the plan's tests of the group's system, matching by module or else by declared name.
 
     Removing a planted bug from the plan counts as fixing it, so the tests without a bug are the fallback.
     """
-    tests = [job.test for job in about.plan.tests]
+    tests = [job.test for job in metadata.plan.tests]
     if any(test.system == group.system for test in tests):
         system = group.system
     else:
-        system = next((module for module, name in about.names.items() if name == group.system_name), "")
+        system = next((module for module, name in metadata.names.items() if name == group.system_name), "")
 
     def indices_with_bug(bug: str | None) -> list[int]:
         return [index for index, test in enumerate(tests) if test.system == system and test.bug == bug]

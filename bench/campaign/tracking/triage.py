@@ -34,15 +34,15 @@ class UnseenFailure:
 
 @dataclass(frozen=True)
 class Triage:
-    """The outcome of a campaign run or a multi-seed run. Only campaigns set `earlier` and `memory`.
+    """The outcome of a campaign run or a multi-seed run. Only campaigns set `earlier` and `failure_db`.
 
     Attributes:
-        causes: The failure groups that occurred.
+        failure_groups: The failure groups that occurred.
         absent: The tracked groups that did not recur.
         shortfall: How many of the planned runs finished. Empty if all did.
         earlier: The stored entries of recurring groups, by each group's current signature.
-        memory: The failure database for the next campaign run.
-        objection: The reason why too little was tested to pass, or empty.
+        failure_db: The failure database for the next campaign run.
+        inconclusive_reason: The reason why too little was tested to pass, or empty.
     """
 
     tally: Tally
@@ -55,14 +55,18 @@ class Triage:
 
     @property
     def exit_code(self) -> int:
-        """The exit code, assuming no interruption. Inconclusive runs affect it only through `objection`."""
-        groups = (group for group in self.tally.groups.values() if not (group.known or group.is_inconclusive))
-        codes = [group.examples[0].exit_code for group in groups]
-        return worst([*codes, INVALID if self.memory.is_failing else NOT_A_PASS if self.objection else VALID])
+        """The exit code, assuming no interruption. Inconclusive runs affect it only through `inconclusive_reason`."""
+        buckets = (bucket for bucket in self.tally.groups.values() if not (bucket.known or bucket.is_inconclusive))
+        codes = [bucket.examples[0].exit_code for bucket in buckets]
+        if self.memory.is_failing:
+            codes.append(INVALID)
+        elif self.objection:
+            codes.append(NOT_A_PASS)
+        return worst([*codes, VALID])
 
     @property
     def caveat(self) -> str:
-        """The shortfall and the objection, for the end of a heading."""
+        """The shortfall and the inconclusive reason, for the end of a heading."""
         return "; ".join(filter(None, (self.shortfall, self.objection)))
 
     @property
@@ -79,30 +83,35 @@ class Triage:
     def headline(self) -> str:
         return headline(self.counts)
 
-    def status(self, cause: FailureGroup) -> Status:
-        return "back" if cause.status == "new" and cause.symptom in self.earlier else cause.status
+    def status(self, group: FailureGroup) -> Status:
+        return "back" if group.status == "new" and group.symptom in self.earlier else group.status
 
 
-def triage_of(night: CampaignRun, *, interrupted: bool = False) -> Triage:
+def triage_of(campaign_run: CampaignRun, *, interrupted: bool = False) -> Triage:
     """Group the failures using their saved runs, and compare the groups with the failure database."""
-    tally, name = night.tally, night.directory.name
-    causes = causes_of(tally, partial(stored_at, night.directory, night.plan))
-    update = Remembering(night, causes)
+    tally = campaign_run.tally
+    name = campaign_run.directory.name
+    failure_groups = causes_of(tally, partial(stored_at, campaign_run.directory, campaign_run.plan))
+    update = Remembering(campaign_run, failure_groups)
     unseen = sorted(update.absent(), key=lambda each: STATUSES.index(each[1].status))
-    shortfall = shortfall_of(tally.count, night.plan.size, interrupted=interrupted)
-    objection = "" if interrupted else objection_to(tally, has_repeats=bool(night.repeats))
+    shortfall = shortfall_of(tally.count, campaign_run.plan.size, interrupted=interrupted)
+    inconclusive_reason = "" if interrupted else objection_to(tally, has_repeats=bool(campaign_run.repeats))
     summary = Summary(
-        directory=name, started=night.started, outcome=tally.outcome, shortfall=shortfall, objection=objection
+        directory=name,
+        started=campaign_run.started,
+        outcome=tally.outcome,
+        shortfall=shortfall,
+        objection=inconclusive_reason,
     )
-    memory = FailureDatabase(
-        name=night.about.name,
-        next_seed=night.next_seed,
-        nights=(*night.before.nights, summary)[-RETAINED_CAMPAIGNS:],
-        causes=tuple(in_order((*map(update.seen, causes), *(cause for _, cause in unseen)))),
+    failure_db = FailureDatabase(
+        name=campaign_run.about.name,
+        next_seed=campaign_run.next_seed,
+        nights=(*campaign_run.before.nights, summary)[-RETAINED_CAMPAIGNS:],
+        causes=tuple(in_order((*map(update.seen, failure_groups), *(group for _, group in unseen)))),
     )
-    absent = [UnseenFailure(cause, watch.repeats) for watch, cause in unseen if name in cause.status_history]
-    earlier = {cause.symptom: watches[0].cause for cause in causes if (watches := update.earlier(cause))}
-    return Triage(tally, causes, absent, shortfall, earlier, memory, objection)
+    absent = [UnseenFailure(group, tracker.repeats) for tracker, group in unseen if name in group.status_history]
+    earlier = {group.symptom: trackers[0].cause for group in failure_groups if (trackers := update.earlier(group))}
+    return Triage(tally, failure_groups, absent, shortfall, earlier, failure_db, inconclusive_reason)
 
 
 def shortfall_of(done: int, planned: int | None, *, interrupted: bool) -> str:
