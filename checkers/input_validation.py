@@ -117,7 +117,8 @@ def _misfit(checker: Checker, signature: Signature, operation: Operation) -> Ope
         check = signature.mismatch if operation.outcome == "ok" else None
         mismatch = check(operation.input, operation.output) if check else ""
         return AnswerError(f"operation {operation.index}: {mismatch}", operation.index) if mismatch else None
-    excerpt = text if len(text := format_model_value(value)) <= LONGEST else f"{text[:LONGEST]}…"
+    text = format_model_value(value)
+    excerpt = text if len(text) <= LONGEST else f"{text[:LONGEST]}…"
     expected = f"for {_title(checker)}, the {part} of {operation.f} must be {shape.words}"
     return error_type(f"operation {operation.index}: {expected}, not {excerpt}", operation.index)
 

@@ -100,7 +100,8 @@ def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
     if kind in NEIGHBOURS:
         return [name for name in NEIGHBOURS[kind] if name != model.name]
     if kind == "bank":
-        return [] if "overdraft" in model.name else [f"{model.name}{',' if ':' in model.name else ':'}overdraft"]
+        separator = "," if ":" in model.name else ":"
+        return [] if "overdraft" in model.name else [f"{model.name}{separator}overdraft"]
     if kind not in MODELS or MODELS[kind].told is None:
         return ()
     values: dict[object, Value] = {canonical(value): value for value in _found(kind, model, evidence[0])}

@@ -159,17 +159,19 @@ def nothing_acknowledged(columns: Columns) -> Iterator[str]:
 def values_reused(columns: Columns) -> Iterator[str]:
     """Warn about repeated values, because unique values make checks faster and counterexamples shorter."""
     names = {"write", "put", "enqueue", "append", *(["add"] if _adds_elements(columns) else [])}
-    mutators = {each for each in distinct(columns.f) if columns.values[each] in names}
+    mutators = {f for f in distinct(columns.f) if columns.values[f] in names}
     rows = rows_with(columns.f[:LOOKED_AT], mutators)
     input_ids = take_rows(columns.input, rows)
-    of_rows, first = kinds(input_ids)
-    written = all_canonical([columns.values[number] for number in take_rows(input_ids, first)])
+    group_of_row, first_rows = kinds(input_ids)
+    written = all_canonical([columns.values[number] for number in take_rows(input_ids, first_rows)])
     if len({*written}) < len(written):  # Equal values have different ids.
         numbers = {value: number for number, value in enumerate(written)}
-        input_ids = take_rows(array("i", map(numbers.__getitem__, written)), of_rows)
+        input_ids = take_rows(array("i", map(numbers.__getitem__, written)), group_of_row)
     elif len(written) == len(rows):
         return
-    total, repeat_count = len(rows), len(rows) - len(kinds(take_rows(columns.key, rows), input_ids)[1])
+    _, distinct_writes = kinds(take_rows(columns.key, rows), input_ids)
+    total = len(rows)
+    repeat_count = total - len(distinct_writes)
     if repeat_count > REUSED * total:
         yield (
             f"{repeat_count} of {total} writes repeat an earlier value; unique values make checks "

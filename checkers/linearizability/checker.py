@@ -90,30 +90,31 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
 
     Finding counterexamples can take longer than the check, and should not delay the verdict.
     """
-    clock, cpu_start = Deadline(budget), process_time()
-    known = from_columns(model, history, clock) if engine is None else ColumnarResult()
-    if known.is_all():
+    clock = Deadline(budget)
+    cpu_start = process_time()
+    columnar = from_columns(model, history, clock) if engine is None else ColumnarResult()
+    if columnar.is_all():
         with clock.stopped():
-            yield known.judgements({})
-        if not known.invalid:
+            yield columnar.judgements({})
+        if not columnar.invalid:
             return
         with without_collector():
-            evidence = _evidence_near(model, history, known, clock)
+            evidence = _evidence_near(model, history, columnar, clock)
         if evidence:
-            yield known.judgements(evidence)
+            yield columnar.judgements(evidence)
             return
     from .prepare import relevant
 
-    objects = _objects(model, history, known)
+    objects = _objects(model, history, columnar)
     present = {key: relevant(model, operations) for key, operations in objects.items()}
-    results = _first_look(model, present, known, clock, engine)
+    results = _first_look(model, present, columnar, clock, engine)
     evidence = _from_conflicts(model, objects, results, clock) if engine is None else {}
     if all(result.validity is not Validity.INVALID for result in results.values()):
         _search_further(model, present, results, clock, engine)
     is_timed = history.labels.times == "clock" and any(each.validity is Validity.UNKNOWN for each in results.values())
     begin = history.span[0] if is_timed else None
 
-    def judgements() -> tuple[KeyVerdict, ...]:
+    def key_verdicts() -> tuple[KeyVerdict, ...]:
         verdicts = {
             key: KeyVerdict(
                 key,
@@ -124,16 +125,16 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
             )
             for key, key_operations in objects.items()
         }
-        return tuple([known.valid.get(key) or verdicts[key] for key in known.keys or verdicts])
+        return tuple([columnar.valid.get(key) or verdicts[key] for key in columnar.keys or verdicts])
 
-    decided = judgements()
-    if not known.is_all():
+    decided = key_verdicts()
+    if not columnar.is_all():
         with clock.stopped():
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
         with without_collector():
             _add_evidence(model, objects, present, results, evidence, clock, process_time() - cpu_start)
-        yield judgements()
+        yield key_verdicts()
 
 
 _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=StopReason.TIME, engine="zones")
@@ -160,10 +161,10 @@ def _first_look(
             results[key] = _UNTRIED
             continue
         remaining = clock.left()
-        overall_limit, quick_limit = remaining.configurations, FIRST_LOOK + MORE * len(operations)
-        budget = replace(
-            remaining, configurations=quick_limit if overall_limit is None else min(quick_limit, overall_limit)
-        )
+        limit = FIRST_LOOK + MORE * len(operations)
+        if remaining.configurations is not None:
+            limit = min(limit, remaining.configurations)
+        budget = replace(remaining, configurations=limit)
         results[key] = _decided(model, key, operations, budget, engine)
     return results
 
@@ -214,7 +215,8 @@ def _search_further(
         nonlocal waiting
         left = clock.left()
         # Divide the remaining time equally. Unused time goes to later objects.
-        share = None if left.seconds is None else left.seconds / -(-waiting // workers)
+        rounds = (waiting + workers - 1) // workers
+        share = None if left.seconds is None else left.seconds / rounds
         waiting -= 1
         memory = None if left.bytes is None else left.bytes // workers
         return _decided(model, key, present[key], replace(left, seconds=share, bytes=memory), engine, stop)
@@ -278,9 +280,8 @@ def _evidence_near(model: Model, history: History, known: ColumnarResult, clock:
 
     if not all(is_read_and_written(register) for _, register in known.invalid.values()):
         return {}
-    clock = clock.share(
-        _patience(clock.budget, sum(invalid_register.operations for _, invalid_register in known.invalid.values()))
-    )
+    operation_count = sum(register.operations for _, register in known.invalid.values())
+    clock = clock.share(_patience(clock.budget, operation_count))
     culprits = {key: culprit_in(history, register, clock) for key, (_, register) in [*known.invalid.items()][:LOCATED]}
 
     def near(key: Value, share: Deadline) -> Evidence | None:
@@ -366,7 +367,8 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     """Explain an invalid or unknown result. Show times in seconds since `begin`, or omit them if it is None."""
     if result.conflict is not None:
         ids = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
-        return f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {ids})"
+        plural = "s" if len(result.conflict.operations) > 1 else ""
+        return f"{anomaly_name(result.conflict.anomaly)} (operation{plural} {ids})"
     # Most registers are decided in columns, which do not record where the search stopped. Their counterexample shows
     # it.
     if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):
@@ -472,10 +474,8 @@ def _summary(verdicts: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None
     if invalid:
         sentence = f"{len(invalid)} {of_total} not linearizable" if verdicts[1:] else "not linearizable"
         if evidence:
-            return (
-                Validity.INVALID,
-                f"{sentence}{'; first:' if verdicts[1:] else ':'} {_named(evidence[0])}{on_key(evidence[0].key)}",
-            )
+            separator = "; first:" if len(verdicts) > 1 else ":"
+            return Validity.INVALID, f"{sentence}{separator} {_named(evidence[0])}{on_key(evidence[0].key)}"
         if evidence is not None:
             sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no counterexample was found within its time limit (2 s or 1/30 of the budget)"

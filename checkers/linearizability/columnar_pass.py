@@ -89,7 +89,8 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Col
     all_registers = registers(model, history, clock.limits(FIRST_LOOK))
     results: Iterable[EngineResult]
     if isinstance(all_registers, Registers):
-        keys, sizes, results = all_registers.keys, all_registers.operations, _natively(all_registers, clock)
+        keys, sizes = all_registers.keys, all_registers.operations
+        results = _natively(all_registers, clock)
     else:
         keys, sizes = [each.key for each in all_registers], [each.operations for each in all_registers]
         results = (

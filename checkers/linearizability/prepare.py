@@ -87,9 +87,9 @@ def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:
         for i, access in enumerate(accesses)
         if access.reads is not ANY and (writer := writers.get(access.reads)) is not None and writer != i
     ]
-    ends = _spread(
-        [inf if each.return_ is None else each.return_ for each in operations], [(b, a) for a, b in reads_from]
-    )
+    returns: list[float] = [inf if operation.return_ is None else operation.return_ for operation in operations]
+    ends = _spread(returns, [(reader, source) for source, reader in reads_from])
+    # Negating the calls propagates their maximum.
     calls = [-call for call in _spread([-operation.call for operation in operations], reads_from)]
     if any(end < call for call, end in zip(calls, ends, strict=True)):
         return operations  # The history is invalid. Let the engine report it.

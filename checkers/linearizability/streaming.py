@@ -195,8 +195,8 @@ class _Object:
         self.open[operation.index] = operation
         self.blind[operation.index] = self.model.blind(operation) == operation
         self.configurations = [
-            each._replace(idle={**each.idle, operation.index: _Idle(self.unchanged(each.state, operation))})
-            for each in self.configurations
+            config._replace(idle={**config.idle, operation.index: _Idle(self.unchanged(config.state, operation))})
+            for config in self.configurations
         ]
 
     def complete(self, index: int, outcome: Outcome, output: Value, now: int) -> bool:
@@ -206,25 +206,25 @@ class _Object:
         if outcome == "ok":
             self.configurations = self._returned(index, output)
         elif outcome == "fail":
-            self.configurations = [each.without(index) for each in self.configurations if index not in each.done]
+            self.configurations = [config.without(index) for config in self.configurations if index not in config.done]
         else:
             self._lose(self.open[index])
         del self.open[index]
-        used = {self.kinds[kind].index for each in self.configurations for kind in each.lost}
+        used = {self.kinds[kind].index for config in self.configurations for kind in config.lost}
         self.kinds = {kind: operation for kind, operation in self.kinds.items() if operation.index in used}
-        self.blind = {one: self.blind[one] for one in (*self.open, *used)}
+        self.blind = {other: self.blind[other] for other in (*self.open, *used)}
         return bool(self.configurations)
 
     def _lose(self, operation: Operation) -> None:
         """Record an unknown outcome: the operation may now take effect at any time, or never."""
         kind = operation.f, canonical(operation.input), self.model.beside(operation)
         frontier = _Frontier(self.credit)
-        for each in self.configurations:
-            after = each.without(operation.index)
-            if operation.index not in each.done and not self.model.is_read(operation):
+        for config in self.configurations:
+            after = config.without(operation.index)
+            if operation.index not in config.done and not self.model.is_read(operation):
                 self.kinds.setdefault(kind, operation)
-                calls = tuple(sorted((*each.lost.get(kind, ()), operation.call)))
-                after = after._replace(lost={**each.lost, kind: calls})
+                calls = tuple(sorted((*config.lost.get(kind, ()), operation.call)))
+                after = after._replace(lost={**config.lost, kind: calls})
             frontier.add(after)
         self.configurations = frontier.all()
 
@@ -261,11 +261,11 @@ class _Object:
         for other in config.idle:
             operation = self.open[other]
             for outputs, following in self._steps(config, operation):
-                if (
-                    self._agrees(output, outputs)
-                    if other == index
-                    else self._leads_on(config, other, following, index, output)
-                ):
+                if other == index:
+                    is_useful = self._agrees(output, outputs)
+                else:
+                    is_useful = self._leads_on(config, other, following, index, output)
+                if is_useful:
                     done = {**config.done, other: outputs}
                     idle = {one: entry for one, entry in config.idle.items() if one != other}
                     yield self._moved(config._replace(done=done, idle=idle), operation, following)
@@ -324,11 +324,9 @@ class _Object:
                 for outputs, state in self._steps(config, operation):
                     if self._agrees(output, outputs if other == index else self.unchanged(state, self.open[index])):
                         after = self._seen(config, state, at).without(other)
-                        yield (
-                            after
-                            if other == index
-                            else after._replace(done={**after.done, other: outputs}).without(index)
-                        )
+                        if other != index:
+                            after = after._replace(done={**after.done, other: outputs}).without(index)
+                        yield after
         if self.blind[index]:
             return
         for kind, calls in config.lost.items():
@@ -354,8 +352,8 @@ class _Object:
         steps = self.model.step(state, operation)
         return frozenset(hashable(output) for output, following in steps if canonical(following) == same)
 
-    def _agrees(self, output: Value, answers: Answers) -> bool:
-        return any(expected is ANY or self.model.agrees(output, expected) for expected in answers)
+    def _agrees(self, output: Value, responses: Answers) -> bool:
+        return any(expected is ANY or self.model.agrees(output, expected) for expected in responses)
 
 
 class _Frontier:

@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from math import inf
-from typing import TypeAlias, cast
+from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace as with_fields
 
@@ -20,10 +20,14 @@ from ..checker import Budget
 from ..models.model import Model, State, Step
 from ..verdict import Validity
 from .engines.choose import decide
+from .engines.engine import EngineResult
 from .prepare import relevant
 
 Event: TypeAlias = tuple[int, int, bool, int]
 """(position, timestamp, is a return, index of the operation within its object)."""
+_TIMESTAMP: Final = 1
+_IS_RETURN: Final = 2
+_OPERATION: Final = 3
 
 
 def settled(model: Model, history: History, budget: Budget) -> tuple[History, Sequence[Value]]:
@@ -51,12 +55,15 @@ def loosened(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Op
     Also return a mapping from an operation's index to that of its client's previous operation in the same tie.
     """
     ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
-    loose = _placed(operations, [(tie, sorted(tie, key=lambda event: event[2])) for tie in ties])
-    indexes = {each.index for each in relevant(model, operations)}
-    relevant_ties = ([event for event in tie if operations[event[3]].index in indexes] for tie in ties)
-    return loose, {
-        operations[b].index: operations[a].index for tie in relevant_ties for a, b in _again(operations, tie)
-    }
+    calls_first = [(tie, sorted(tie, key=lambda event: event[_IS_RETURN])) for tie in ties]
+
+    indexes = {operation.index for operation in relevant(model, operations)}
+    previous: dict[int, int] = {}
+    for tie in ties:
+        relevant_events = [event for event in tie if operations[event[_OPERATION]].index in indexes]
+        for earlier, later in _again(operations, relevant_events):
+            previous[operations[later].index] = operations[earlier].index
+    return _placed(operations, calls_first), previous
 
 
 def remembering(model: Model, before: Mapping[int, int]) -> Model:
@@ -89,19 +96,18 @@ def _explained(
 ) -> Sequence[Operation] | None:
     """Return the operations with their ties in a linearizable order if one exists. Return None if undecided."""
 
-    def judged(variant: Model, candidates: Sequence[Operation]) -> tuple[Validity, Sequence[int]]:
-        result = decide(variant, relevant(variant, candidates), budget)
-        return result.validity, result.order
+    def check(variant: Model, candidates: Sequence[Operation]) -> EngineResult:
+        return decide(variant, relevant(variant, candidates), budget)
 
-    if judged(model, operations)[0] is Validity.VALID:
+    if check(model, operations).validity is Validity.VALID:
         return operations
-    loose, before = loosened(model, operations)
-    if judged(model, loose)[0] is Validity.INVALID:
-        return loose
-    validity, order = judged(remembering(model, before), loose)
-    if validity is not Validity.VALID:
-        return None if validity is Validity.UNKNOWN else operations
-    ranks = {index: number for number, index in enumerate(order)}
+    overlapping, before = loosened(model, operations)
+    if check(model, overlapping).validity is Validity.INVALID:
+        return overlapping
+    result = check(remembering(model, before), overlapping)
+    if result.validity is not Validity.VALID:
+        return None if result.validity is Validity.UNKNOWN else operations
+    ranks = {index: rank for rank, index in enumerate(result.order)}
     return _placed(operations, [(tie, _in_turn(operations, tie, ranks)) for tie in ties])
 
 
@@ -111,7 +117,7 @@ def _ties(operations: Sequence[Operation]) -> Iterator[list[Event]]:
     events += [
         (each.return_, each.completed or 0, True, i) for i, each in enumerate(operations) if each.return_ is not None
     ]
-    for _, tied in groupby(sorted(events), key=lambda event: event[1]):
+    for _, tied in groupby(sorted(events), key=lambda event: event[_TIMESTAMP]):
         yield list(tied)
 
 
@@ -145,19 +151,20 @@ def _in_turn(operations: Sequence[Operation], tie: Sequence[Event], ranks: Mappi
     A client that calls again does so as soon as its previous operations are linearized. All other calls come first, and
     all other returns last.
     """
-    last = {operations[event[3]].process: event for event in tie if not event[2]}
+    last_call = {operations[event[_OPERATION]].process: event for event in tie if not event[_IS_RETURN]}
     reached: dict[int, float] = {}
 
-    def turn(event: Event) -> float:
-        operation = operations[event[3]]
+    def rank_of(event: Event) -> float:
+        operation = operations[event[_OPERATION]]
         process = operation.process
-        if event[2] and event > last.get(process, event[:1]):
-            return inf
-        if event[2]:
+        if event[_IS_RETURN]:
+            calls_again = process in last_call and event < last_call[process]
+            if not calls_again:
+                return inf
             reached[process] = max(reached.get(process, -1), ranks.get(operation.index, -1))
         return reached.get(process, -1)
 
-    return sorted(tie, key=turn)
+    return sorted(tie, key=rank_of)
 
 
 def _placed(

@@ -30,9 +30,17 @@ def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
         yield "mark the model's read-only operations with `is_read`"
     if timeouts := sum(each.return_ is None for each in operations):
         yield f"test with fewer timeouts (now {timeouts:,})"
-    events = sorted(event for it in operations if it.return_ is not None for event in ((it.call, 1), (it.return_, -1)))
-    if (concurrent := max(accumulate(change for _, change in events), default=0)) > 2:
+    if (concurrent := _max_concurrency(operations)) > 2:
         yield f"test with fewer clients on one key (now {concurrent:,} at once)"
+
+
+def _max_concurrency(operations: Sequence[Operation]) -> int:
+    """Return the largest number of completed operations that were open at once."""
+    changes: list[tuple[int, int]] = []
+    for operation in operations:
+        if operation.return_ is not None:
+            changes += (operation.call, 1), (operation.return_, -1)
+    return max(accumulate(change for _, change in sorted(changes)), default=0)
 
 
 def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:

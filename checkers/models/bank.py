@@ -29,8 +29,8 @@ def bank(accounts: int, balance: int) -> Model:
         is_reset=lambda operation: operation.f == "hold",
         observes=lambda operation, mutator: observes(operation, mutator, accounts),
         blind=lambda operation: blind(operation, accounts),
-        anomaly=lambda culprit, kept, operations: (
-            anomaly(accounts * balance, accounts, culprit) or unnamed(culprit, kept, operations)
+        anomaly=lambda culprit, counterexample, operations: (
+            anomaly(accounts * balance, accounts, culprit) or unnamed(culprit, counterexample, operations)
         ),
         partition=one_object,
     )

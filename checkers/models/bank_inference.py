@@ -86,23 +86,27 @@ class _Accounts(Struct, frozen=True):
         accounts = {account[0]: account for account in cast("tuple[Account, ...]", state)}
         known = len(accounts)
         if operation.f == "hold":
-            return ((ANY, _state({name: (name, held, None) for name, held in cast("Held", operation.input)})),)
+            return ((ANY, _state({name: (name, amount, None) for name, amount in cast("Held", operation.input)})),)
         if operation.f == "read":
             if operation.outcome != "ok":
                 return ((ANY, state),)
             for name, observed in _found(operation):
-                _, held, least = accounts.get(name) or self._unused(name)
-                if observed != held if least is None else observed - held + least < 0 and not self.overdraft:
+                _, amount, lowest = accounts.get(name) or self._unused(name)
+                if lowest is None:
+                    is_possible = observed == amount
+                else:  # The read reveals the initial balance, which must have covered the earlier withdrawals.
+                    is_possible = self.overdraft or observed - amount + lowest >= 0
+                if not is_possible:
                     return ()
                 accounts[name] = name, observed, None
             return ((ANY, _state(accounts, known)),)
         for name, change in _changes(operation):
-            _, held, least = accounts.get(name) or self._unused(name)
+            _, amount, lowest = accounts.get(name) or self._unused(name)
             if change < 0 and operation.f == "transfer" and not self.overdraft:
-                if least is None and held + change < 0:
+                if lowest is None and amount + change < 0:
                     return ()
-                least = None if least is None else min(least, held + change)
-            accounts[name] = name, held + change, least
+                lowest = None if lowest is None else min(lowest, amount + change)
+            accounts[name] = name, amount + change, lowest
         return ((ANY, _state(accounts, known)),)
 
     def _unused(self, name: Value) -> Account:
@@ -225,9 +229,12 @@ def _accounts(requested: Value, number: int) -> Sequence[Value]:
 
 def _pair(row: Any) -> Value:
     """Convert a row such as `{"id": 3, "balance": 10}` to (account, balance). Leave other values unchanged."""
-    is_map = type(row) is tuple and len(row) == 2 and all(type(each) is tuple and len(each) == 2 for each in row)
+    is_map = type(row) is tuple and len(row) == 2 and all(type(field) is tuple and len(field) == 2 for field in row)
     names = [stem(str(name)) for name, _ in row] if is_map else []
-    return cast(Value, (row[names[0] == "balance"][1], row[names.index("balance")][1]) if "balance" in names else row)
+    if "balance" not in names:
+        return cast(Value, row)
+    (_, first), (_, second) = row
+    return (second, first) if names[0] == "balance" else (first, second)
 
 
 def _account(name: Value) -> Value:

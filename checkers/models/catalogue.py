@@ -21,26 +21,25 @@ from ..checker import Checker
 from .model import Model
 
 
-def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
-    """Return a factory that builds the model at `home` from a JSON initial value, as in `register:0`."""
+def holding(entry_point: str, integer: bool = False) -> Callable[[str], Model]:
+    """Return a factory that builds the model at `entry_point` from a JSON initial value, as in `register:0`."""
 
-    def told(text: str) -> Model:
-        initial, make = _first(text, integer), resolve(home, __package__)
+    def build(text: str) -> Model:
+        initial = _first(text, integer)
+        make = resolve(entry_point, __package__)
         by_key = isinstance(initial, dict)
         model: Model = resolve(".initial_values:by_key", __package__)(make, initial) if by_key else make(initial)
         return model
 
-    return told
+    return build
 
 
 def _first(text: str, integer: bool) -> Any:
     """Parse a JSON initial value. An object becomes a dictionary with one value per key."""
     try:
         decoded = msgspec.json.decode(text)
-        values = {
-            key: to_value(each)
-            for key, each in (decoded if decoded and isinstance(decoded, dict) else {"": decoded}).items()
-        }
+        by_key = decoded if decoded and isinstance(decoded, dict) else {"": decoded}
+        values = {key: to_value(value) for key, value in by_key.items()}
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
         raise UsageError("the initial value of a model must be JSON, as in register:0") from None
     if integer and {*map(type, values.values())} - {int}:

@@ -34,9 +34,8 @@ def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Ada
         return adapted
     if not counting.isdisjoint(("enqueue", "push")):
         lengths = _counting(adapted.model, {"enqueue", "push"})
-        quicker = (
-            partial(_in_order_of_dequeues, lengths) if adapted.model.step is PROGRAMMED and not model.initial else None
-        )
+        is_empty_fifo = adapted.model.step is PROGRAMMED and not model.initial
+        quicker = partial(_in_order_of_dequeues, lengths) if is_empty_fifo else None
         return structs.replace(adapted, model=replace(lengths, specialised=quicker))
     changes = {"add"} if counting == {"add"} else _OF_KEYS
     counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
@@ -125,7 +124,11 @@ def _counts(model: Model, change: Operation, before: State, after: Any) -> set[i
         return {len(new) - len(old)}
     if change.f == "append":
         return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
-    # The initial value may represent a missing key.
-    was_there = {0} if old is None else {0, 1} if before == model.initial else {1}
+    if old is None:
+        was_there = {0}
+    elif before == model.initial:  # The initial value may represent a missing key.
+        was_there = {0, 1}
+    else:
+        was_there = {1}
     is_delete = change.f == "delete" or new is None or after == model.initial
     return was_there if is_delete else {1 - each for each in was_there}

@@ -100,7 +100,7 @@ def in_turn(model: Model, turns: Turns) -> Model:
     def cells(state: tuple[State, Reached]) -> Mapping[object, object]:
         inner, reached = state
         last = {turn.drain: 0 for turn in turns.values()} | dict(reached)
-        return {**plain.cells(inner), **{("drain", drain): place for drain, place in last.items()}}
+        return {**plain.cells(inner), **{("drain", drain): rank for drain, rank in last.items()}}
 
     return replace_data(
         model,

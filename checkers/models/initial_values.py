@@ -43,11 +43,9 @@ def model_with(model: Model, history: History) -> Model:
     if kind in _NAMED and argument in ("", "overdraft", text):
         initialized = by_name(f"{kind}:{text}{',overdraft' if argument == 'overdraft' else ''}")
         may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
-        return (
-            with_missing_keys(initialized, initial)
-            if may_be_missing and per_key is None and not argument
-            else initialized
-        )
+        if may_be_missing and per_key is None and not argument:
+            return with_missing_keys(initialized, initial)
+        return initialized
     if kind in _NAMED:
         raise UsageError(f"the model {model.name} already has different initial values: specify them only once")
     if kind == "multi-register":
@@ -79,12 +77,12 @@ def with_missing_keys(model: Model, initial: Value) -> Model:
         absent_value = "" if model.name.startswith("kv") and "" in outputs and None not in outputs else None
         write = "put" if "put" in model.functions else "write"
 
-        def worded(each: Operation) -> Operation:
+        def translate(each: Operation) -> Operation:
             if each.f == "delete":
                 return structs.replace(each, f=write, input=absent_value, output=None)
             return as_cas(each, absent_value) if each.f == "create" else each
 
-        return model.adapt(own, map_operations(history, worded))
+        return model.adapt(own, map_operations(history, translate))
 
     return replace(model, adapt=adapt)
 

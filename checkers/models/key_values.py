@@ -50,17 +50,17 @@ def kv_holding(initial: Value = None) -> Model:
     return with_other(kv(), adapt=lambda model, history: _adapted(model, history, (initial,)))
 
 
-def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adapted:
-    """Choose the simplest model for the history, in which a missing key reads as one of `nothing`.
+def _adapted(model: Model, history: History, missing_values: tuple[Value, ...]) -> Adapted:
+    """Choose the simplest model for the history, in which a missing key reads as one of `missing_values`.
 
     The choices are a register if there are no appends, the string model if all values are strings, and `store`.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
     outputs, written = listed_answers(history, "get"), listed_inputs(history, {"put", "append"})
-    absent_values = [each for each in nothing if each in outputs]
+    absent_values = [each for each in missing_values if each in outputs]
     appends = "append" in functions(history)
     if not appends and len(absent_values) <= 1:
-        adapted = register(*(absent_values or nothing[:1]))
+        adapted = register(*(absent_values or missing_values[:1]))
         return Adapted(with_other(adapted, name=model.name), adapted.adapt(adapted, history).history)
     if (
         appends
@@ -70,10 +70,10 @@ def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adap
         strings = with_other(kv(), name=model.name)
         if None in absent_values and "" not in outputs + written:
             return Adapted(strings, _with_empty_strings(history))
-        if None not in outputs and "" in nothing:
+        if None not in outputs and "" in missing_values:
             return Adapted(strings, history)
     lists = any(isinstance(each, tuple) for each in outputs)
-    return Adapted(with_other(store(nothing, lists=lists), name=model.name), history)
+    return Adapted(with_other(store(missing_values, lists=lists), name=model.name), history)
 
 
 def _with_empty_strings(history: History) -> History:
@@ -82,10 +82,10 @@ def _with_empty_strings(history: History) -> History:
         return with_values(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
     columns = history.columns
     gets = rows_with(columns.f, {f for f in distinct(columns.f) if columns.values[f] == "get"})
-    answered = among(gets, columns.outcome, {OUTCOMES.index("ok")})
+    successful_gets = among(gets, columns.outcome, {OUTCOMES.index("ok")})
     nulls = {number for number, value in enumerate(columns.values) if value is None}
     output = columns.output[:]
-    scatter(output, among(answered, output, nulls), len(columns.values))
+    scatter(output, among(successful_gets, output, nulls), len(columns.values))
     return history.with_columns(replace(columns, output=output, values=[*columns.values, ""]))
 
 

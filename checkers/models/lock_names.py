@@ -49,13 +49,17 @@ def _may_name_holders(history: History) -> bool:
     """Whether each name belongs to one client, and two names were held at once. One lock would not allow that."""
     client_of = dict(history.labels.clients)
     clients = {(canonical(each.key), client_of.get(each.process, each.process)) for each in history}
-    if not len(clients) == len(dict(clients)) == len({client for _, client in clients}):
+    is_one_to_one = len(clients) == len(dict(clients)) == len({client for _, client in clients})
+    if not is_one_to_one:
         return False
-    taken = [(each.return_ or 0, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
-    given_up = [(each.call, False, each.key) for each in history if each.f == "release" and each.outcome != "fail"]
+    acquires = [(each.return_ or 0, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
+    releases = [(each.call, False, each.key) for each in history if each.f == "release" and each.outcome != "fail"]
     held: set[Value] = set()
-    for _, is_taken, name in sorted(taken + given_up, key=itemgetter(0)):
-        (held.add if is_taken else held.discard)(name)
+    for _, is_acquire, name in sorted(acquires + releases, key=itemgetter(0)):
+        if is_acquire:
+            held.add(name)
+        else:
+            held.discard(name)
         if len(held) > 1:
             return True
     return False

@@ -56,11 +56,11 @@ def reentrant_mutex() -> Model:
             return ()
         return ((ANY, (owner, times - 1) if times > 1 else (None, 0)),)
 
-    def told(state: State) -> str:
+    def format_state(state: State) -> str:
         owner, times = cast("tuple[int | None, int]", state)
         return "free" if owner is None else f"held by process {owner}, {times} times"
 
-    return _owned("reentrant-mutex", (None, 0), step, told, "a lock that its holder may acquire again")
+    return _owned("reentrant-mutex", (None, 0), step, format_state, "a lock that its holder may acquire again")
 
 
 def semaphore(permits: int) -> Model:
@@ -73,11 +73,11 @@ def semaphore(permits: int) -> Model:
             return ((ANY, _state(held, operation.process, own + 1)),) if sum(held.values()) < permits else ()
         return ((ANY, _state(held, operation.process, own - 1)),) if own else ()
 
-    def told(state: State) -> str:
+    def format_state(state: State) -> str:
         held = cast("tuple[tuple[int, int], ...]", state)
         return "free" if not held else ", ".join(f"{times} held by process {process}" for process, times in held)
 
-    return _owned("semaphore", (), step, told, "N permits; acquire takes one and release returns it")
+    return _owned("semaphore", (), step, format_state, "N permits; acquire takes one and release returns it")
 
 
 def unknown_semaphore() -> Model:
@@ -105,7 +105,7 @@ def fenced_mutex() -> Model:
             return ()
         return ((ANY, (operation.process, greatest if fence is None else fence)),)
 
-    def told(state: State) -> str:
+    def format_state(state: State) -> str:
         owner, greatest = cast("tuple[int | None, int | None]", state)
         return f"{'free' if owner is None else f'held by process {owner}'}, last token {greatest}"
 
@@ -114,7 +114,7 @@ def fenced_mutex() -> Model:
         require_tokens(adapted.history)
         return adapted
 
-    model = _owned("fenced-mutex", (None, None), step, told, "a lock; acquire → an increasing fencing token")
+    model = _owned("fenced-mutex", (None, None), step, format_state, "a lock; acquire → an increasing fencing token")
     return replace(model, adapt=adapt)
 
 

@@ -32,45 +32,54 @@ def infer(history: History) -> Model:
     The model has its default initial state, which is never guessed from results.
     """
     names = functions(history)
-    if names and names <= READS:
-        raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
-    writing = frozenset({f for f in names if f in WRITE_OPS and names.isdisjoint(("remove", "contains"))})
-    if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
-        listed = ", ".join(sorted(writing))
-        raise NoModelError(f"{listed} has no input, and no model checks values that the system chooses: {ADVICE}")
+    _require_writes(history, names)
+
     models: dict[str, Model] = {}
     for name, kind in MODELS.items():
         if kind.suits:
             models[name] = kind.make()
             if names <= models[name].functions and resolve(kind.suits, __package__)(history):
                 return models[name]  # No later model fits better, so these need not be loaded.
-    known = [name for name, model in models.items() if names <= model.functions | model.others]
-    known.sort(key=lambda name: len(names - models[name].functions))
-    unsupported = min((names - model.functions - model.others for model in models.values()), key=len)
-    if not known and all(name.isdecimal() or name in ("true", "false") for name in names):
-        first, *others = sorted(names)
-        more = "".join(f" --f {name}=put" for name in others[:1])
-        raise NoModelError(
-            f"the operations are called {', '.join(sorted(names))}: map them to known ones, as in --f {first}=get{more}"
-        )
-    if not known:
-        raise NoModelError(
-            f"no model supports the operation{'s' if len(names) > 1 else ''} {', '.join(sorted(names))}: {ADVICE}, "
-            f"or map to a known operation with --f {min(unsupported)}=NAME"
-        )
-    for name in known:
-        suits = MODELS[name].suits
-        if resolve(suits, __package__)(history):
+
+    # Also accept the names that a model translates, and prefer the model that translates the fewest.
+    candidates = [name for name, model in models.items() if names <= model.functions | model.others]
+    if not candidates:
+        raise _unsupported_names_error(names, [*models.values()])
+    candidates.sort(key=lambda name: len(names - models[name].functions))
+    for name in candidates:
+        if resolve(MODELS[name].suits, __package__)(history):
             return models[name]
-    raise NoModelError(f"the values read do not match the writes of a {known[0]} or a similar model: {ADVICE}")
+    raise NoModelError(f"the values read do not match the writes of a {candidates[0]} or a similar model: {ADVICE}")
+
+
+def _require_writes(history: History, names: frozenset[str]) -> None:
+    """Raise NoModelError if there are only reads, or if the writes have results but no inputs."""
+    if names and names <= READS:
+        raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
+    writing = frozenset({f for f in names if f in WRITE_OPS and names.isdisjoint(("remove", "contains"))})
+    if writing and have_no_input(history, writing) and any(outputs_of(history, f) - {None} for f in writing):
+        listed = ", ".join(sorted(writing))
+        raise NoModelError(f"{listed} has no input, and no model checks values that the system chooses: {ADVICE}")
+
+
+def _unsupported_names_error(names: frozenset[str], models: Sequence[Model]) -> NoModelError:
+    listed = ", ".join(sorted(names))
+    if all(name.isdecimal() or name in ("true", "false") for name in names):
+        first, *others = sorted(names)
+        more = f" --f {others[0]}=put" if others else ""
+        return NoModelError(f"the operations are called {listed}: map them to known ones, as in --f {first}=get{more}")
+    unsupported = min((names - model.functions - model.others for model in models), key=len)
+    return NoModelError(
+        f"no model supports the operation{'s' if len(names) > 1 else ''} {listed}: {ADVICE}, "
+        f"or map to a known operation with --f {min(unsupported)}=NAME"
+    )
 
 
 def recorded(history: History, reading: "FieldMapping | None" = None) -> Model:
     """Like `infer`, but also apply the recorded initial values and field mapping. May raise NoModelError."""
     has_tags = reading is not None and bool(reading.fields.get("tag"))  # Even if no read returns a write's tag.
-    model = (
-        by_name("objects") if has_tags and functions(history) <= READS | {"put", "write", "delete"} else infer(history)
-    )
+    is_object_store = has_tags and functions(history) <= READS | {"put", "write", "delete"}
+    model = by_name("objects") if is_object_store else infer(history)
     first: Any = history.initial
     if first in _NOTHING:
         if reading and model.name == "mutex" and not reading.fields.get("client"):
@@ -156,7 +165,8 @@ def elements(history: History) -> bool:
     lists = [each for each in outputs if isinstance(each, tuple)]
     read_shapes = {isinstance(element, tuple) for each in lists for element in each}
     added_shapes = {isinstance(each, tuple) for each in inputs(history, {"add"})}
-    return not outputs or (bool(lists) and (not read_shapes or not added_shapes or bool(read_shapes & added_shapes)))
+    shapes_match = not read_shapes or not added_shapes or bool(read_shapes & added_shapes)
+    return not outputs or (bool(lists) and shapes_match)
 
 
 def single_elements(history: History) -> bool:

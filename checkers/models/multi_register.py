@@ -122,7 +122,7 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 def _plain(response: Value) -> object:
     """Return the read values of a response in canonical form, with None for an empty list."""
-    read_values = [micro[2] for micro in micros(response) or () if micro[0] in READS]
+    read_values = [value for name, _, value in micros(response) or () if name in READS]
     return canonical(tuple(None if each == () else each for each in read_values))
 
 

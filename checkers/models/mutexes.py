@@ -55,7 +55,8 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
     """Add the matching acquire of each release in the counterexample. The mutex engine names the anomaly."""
     included = {operation.index for operation in kept}
     acquires: list[Operation] = []
-    for release in (each for each in kept if each.f == "release"):
+    releases = (each for each in kept if each.f == "release")
+    for release in releases:
         own = [each for each in operations if each.process == release.process and each.precedes(release)]
         acquires += [each for each in own[-1:] if each.f == "acquire" and each.index not in included]
     return unnamed(culprit, kept, operations)[0], tuple(acquires)

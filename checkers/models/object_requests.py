@@ -48,7 +48,8 @@ class Request(Struct, frozen=True):
 
 def request_of(operation: Operation) -> Request:
     """Parse the operation. Raise OperationError if a condition lacks its tag."""
-    f, output = operation.f, operation.output if operation.outcome == "ok" else None
+    f = operation.f
+    output = operation.output if operation.outcome == "ok" else None
     if f == "get":
         if output is None:
             return Request(None if operation.outcome == "ok" else ANY)

@@ -181,16 +181,16 @@ def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashab
     if not pairs == len(contents) == len(tagged):
         return False
     writes: dict[Hashable, list[Value]] = {}
-    for each in requests:
-        if each.puts:
-            writes.setdefault(canonical(each.content), []).append(each.tag)
+    for request in requests:
+        if request.puts:
+            writes.setdefault(canonical(request.content), []).append(request.tag)
     if any(None in tags and len(tags) > 1 for content, tags in writes.items() if content in tagged):
         return False  # The write without a recorded tag may have received a different one.
-    is_open = any(None in tags for tags in writes.values())
-    for each in requests:
-        if is_open and each.needed_tag is not None and canonical(each.needed_tag) not in contents:
+    has_untagged_write = any(None in tags for tags in writes.values())
+    for request in requests:
+        if has_untagged_write and request.needed_tag is not None and canonical(request.needed_tag) not in contents:
             return False
-        if each.expects == EXISTS and (each.puts or each.deletes):
+        if request.expects == EXISTS and (request.puts or request.deletes):
             return False
     return True
 
@@ -203,7 +203,10 @@ def _access(tags: _Tags, initial: Stored, operation: Operation) -> Access:
 
     request = request_of(operation)
     missing = "missing" if initial.exists else canonical(initial)
-    writes = name(canonical(request.content)) if request.puts else missing if request.deletes else ANY
+    if request.puts:
+        writes = name(canonical(request.content))
+    else:
+        writes = missing if request.deletes else ANY
     if request.expects is ANY:
         return Access(writes=writes)
     if operation.f == "get" and request.content is not None:
@@ -211,7 +214,10 @@ def _access(tags: _Tags, initial: Stored, operation: Operation) -> Access:
     if request.expects == EXISTS:
         return Access(reads=missing) if request.refused else Access(differs=missing, writes=writes)
     tag = canonical(request.expects)
-    expected = missing if tag is None else name(tags.contents[tag]) if tag in tags.contents else ("tag", tag)
+    if tag is None:
+        expected = missing
+    else:
+        expected = name(tags.contents[tag]) if tag in tags.contents else ("tag", tag)
     return Access(differs=expected) if request.refused else Access(reads=expected, writes=writes)
 
 
@@ -316,8 +322,5 @@ def describe_state(state: Hashable) -> str:
     assert isinstance(state, Stored)
     if not state.exists:
         return "no object"
-    return (
-        format_model_value(state.content)
-        if state.tag is None
-        else f"{format_model_value(state.content)} with the tag {format_model_value(state.tag)}"
-    )
+    content = format_model_value(state.content)
+    return content if state.tag is None else f"{content} with the tag {format_model_value(state.tag)}"

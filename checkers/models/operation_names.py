@@ -36,9 +36,8 @@ def listed_answers(history: History, f: str) -> list[Value]:
     """Like `outputs_of`, but without hashing the values, so the list may have duplicates."""
     columns = history.columns
     rows = _rows_of(columns, {f})
-    return _listed(
-        columns, take_rows(take_rows(columns.output, rows), rows_with(take_rows(columns.outcome, rows), {OK}))
-    )
+    successful = rows_with(take_rows(columns.outcome, rows), {OK})
+    return _listed(columns, take_rows(take_rows(columns.output, rows), successful))
 
 
 def listed_inputs(history: History, names: Set[str]) -> list[Value]:
@@ -78,43 +77,49 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
         if name is not None:
             numbers[number] = len(values)
             values.append(name)
-    kind, first = kinds(columns.f)
-    f = take_rows(array("i", [numbers.get(number, number) for number in take_rows(columns.f, first)]), kind)
+    group_of_row, first_rows = kinds(columns.f)
+    f = take_rows(
+        array("i", [numbers.get(number, number) for number in take_rows(columns.f, first_rows)]), group_of_row
+    )
     renamed = replace(columns, f=f, values=values)
     return history.with_columns(renamed)
 
 
-def map_operations(history: History, word: Callable[[Operation], Operation]) -> History:
-    """Apply the function `word` to each operation, preserving their order."""
-    return history.with_operations(map(word, history.operations))
+def map_operations(history: History, transform: Callable[[Operation], Operation]) -> History:
+    """Apply the function `transform` to each operation, preserving their order."""
+    return history.with_operations(map(transform, history.operations))
 
 
-def with_values(history: History, word: Callable[[Operation], Operation]) -> History:
-    """Like `map_operations`, but call `word` only once per distinct (`f`, outcome, input, output) where possible.
+def with_values(history: History, transform: Callable[[Operation], Operation]) -> History:
+    """Like `map_operations`, but call `transform` only once per distinct (`f`, outcome, input, output) where possible.
 
-    `word` may depend only on these four fields, and may change only the input and output.
+    `transform` may depend only on these four fields, and may change only the input and output.
     """
     if not history.is_whole:
-        return map_operations(history, word)
+        return map_operations(history, transform)
     columns = history.columns
-    kind, first = kinds(columns.f, columns.outcome, columns.input, columns.output)
-    values, input_ids, output_ids = [*columns.values], take_rows(columns.input, first), take_rows(columns.output, first)
+    group_of_row, first_rows = kinds(columns.f, columns.outcome, columns.input, columns.output)
+    values = [*columns.values]
+    input_ids = take_rows(columns.input, first_rows)
+    output_ids = take_rows(columns.output, first_rows)
     with without_collector():
-        for index, each in enumerate(map(word, columns.operations(first))):
+        for index, each in enumerate(map(transform, columns.operations(first_rows))):
             for numbers, value in ((input_ids, each.input), (output_ids, each.output)):
                 if value is not values[numbers[index]]:
                     numbers[index] = 0 if value is None else len(values)
                     values.append(value)
     return history.with_columns(
-        replace(columns, input=take_rows(input_ids, kind), output=take_rows(output_ids, kind), values=values)
+        replace(
+            columns, input=take_rows(input_ids, group_of_row), output=take_rows(output_ids, group_of_row), values=values
+        )
     )
 
 
 def with_usual_names(history: History, given: Mapping[str, str], known: Set[str] = frozenset()) -> History:
     """Rename operations to the models' standard names, such as `compare_and_set` to `cas`.
 
-    The user's mapping, `given`, takes precedence. Other names are translated by the history's field mapping or the
-    built-in vocabulary, unless they are already `known`.
+    The user's mapping takes precedence. Other names are translated by the history's field mapping or the built-in
+    vocabulary, unless they are already `known`.
     """
     names = {}
     if unknown := functions(history) - known:

@@ -42,7 +42,9 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
                 f"operation {operation.index} enqueues nil, which is reserved for an empty queue", operation.index
             )
         return ((ANY, (*values, operation.input)),)
-    return ((values[0], values if operation.f == "peek" else values[1:]),) if values else ((None, ()),)
+    if not values:
+        return ((None, ()),)
+    return ((values[0], values if operation.f == "peek" else values[1:]),)
 
 
 def program(operation: Operation) -> Sequence[Instruction]:

@@ -48,7 +48,7 @@ def _model(name: str, operations: frozenset[str], initial: Value, summary: str) 
         blind=blind,
         adapt=adapt,
         summary=summary,
-        others=frozenset({*NAMES, "delete", *["create"] * ("cas" in operations)}),
+        others=frozenset({*NAMES, "delete", *(["create"] if "cas" in operations else [])}),
         anomaly=lambda culprit, kept, operations: anomaly(canonical(initial), culprit, kept, operations),
     )
 
@@ -169,7 +169,8 @@ def _passed(
     ends = [inf if writer.return_ is None else writer.return_ for writer in begun]
     if len(ends) == 1:
         ends += [each.return_ for each in completed if each.return_ is not None and access(each).reads == observed]
-    written_by = (min(ends) if len(begun) == 1 else max(ends)) if ends else -1
+    # The position by which the observed value had been written. Its readers bound it only if its writer is unique.
+    written_by = min(ends) if len(begun) == 1 else max(ends, default=-1)
     intervening = [each for each in completed if each.precedes(culprit) and each.call > written_by]
     newer = {_value_after(each) for each in intervening} - {ANY, observed}
     if not newer.intersection(map(_value_after, kept)):

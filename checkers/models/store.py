@@ -14,11 +14,13 @@ from .values import format_model_value
 def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
     """Return a model in which a missing key reads as any value in `nothing`. With `lists`, append adds an element."""
 
+    missing_values = (*nothing, ()) if lists else nothing
+
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         # A state is () for a missing key, otherwise (value,).
         held = cast("tuple[Value, ...]", state)
         if operation.f == "get":
-            return ((held[0], state),) if held else tuple((value, state) for value in nothing + ((),) * lists)
+            return ((held[0], state),) if held else tuple((value, state) for value in missing_values)
         if operation.f == "put":
             return ((ANY, (operation.input,)),)
         if operation.f == "delete":
@@ -41,7 +43,8 @@ def store(nothing: tuple[Value, ...], *, lists: bool = False) -> Model:
 
 def _appended(held: tuple[Value, ...], added: Value, lists: bool) -> Value:
     """Return the value after the append, or None if the types do not allow it."""
-    current = held[0] if held else () if lists else ""
+    empty: Value = () if lists else ""
+    current = held[0] if held else empty
     if lists:
         return (*current, added) if isinstance(current, tuple) else None
     return current + added if isinstance(current, str) and isinstance(added, str) else None

@@ -16,32 +16,39 @@ _TAKEN: Final = TAKEN | {"unavailable", "no", "n", "false"}
 
 
 def without_refusals(history: History) -> tuple[History, tuple[str, ...]]:
-    """Mark rejected acquires and releases as failed. Return the history, and notes on any guesses.
+    """Mark rejected acquires and releases as failed. Return the history, and notes on any guesses."""
+    operations = history.operations
+    rejections, notes = _rejections({_typed(each.output) for each in operations if _is_answered(each, "acquire")})
+
+    def is_rejected(operation: Operation) -> bool:
+        if _is_answered(operation, "acquire"):
+            return _typed(operation.output) in rejections
+        return _is_answered(operation, "release") and operation.output is False
+
+    if not rejections and not any(_is_answered(each, "release") and each.output is False for each in operations):
+        return history, ()
+    corrected = (replace(each, outcome="fail", output=None) if is_rejected(each) else each for each in operations)
+    return history.with_operations(corrected), notes
+
+
+def _rejections(results: set[tuple[type, Value]]) -> tuple[set[tuple[type, Value]], tuple[str, ...]]:
+    """Return the acquire results that mean rejection, and notes on any guesses.
 
     False and words such as `busy` always mean rejection. Null and 0 do so only if other results clearly mean success,
     because they can also be the result of every acquire, or the first fencing token.
     """
-    results = {_typed(each.output) for each in history.operations if _is_answered(each, "acquire")}
-    refused = {each for each in results if _refuses(each[1])}
-    notes: tuple[str, ...] = ()
-    if refused == results:  # No acquire would have succeeded, so `locked` must mean success.
-        refused = {each for each in refused if normalize_name(str(each[1]))[0] != "locked"}
-    granted = results - refused
-    unsure = granted & {(type(None), None), (int, 0)}
-    others = granted - unsure
-    if unsure and (others == {(int, 1)} if (int, 0) in unsure else others and all(map(_grants, others))):
-        refused |= unsure
-        notes = (NOTE.format(_listed(unsure), _listed(others)),)
-    if not refused and not any(_is_answered(each, "release") and each.output is False for each in history.operations):
-        return history, ()
+    rejections = {(kind, value) for kind, value in results if _refuses(value)}
+    if rejections == results:  # No acquire would have succeeded, so `locked` must mean success.
+        rejections = {(kind, value) for kind, value in rejections if normalize_name(str(value))[0] != "locked"}
 
-    def told(each: Operation) -> Operation:
-        is_refused = _typed(each.output) in refused if each.f == "acquire" else each.output is False
-        if not (is_refused and _is_answered(each, each.f) and each.f in ("acquire", "release")):
-            return each
-        return replace(each, outcome="fail", output=None)
-
-    return history.with_operations(map(told, history.operations)), notes
+    ambiguous = (results - rejections) & {_typed(None), _typed(0)}
+    others = results - rejections - ambiguous
+    if not ambiguous or not others:
+        return rejections, ()
+    others_mean_success = others == {_typed(1)} if _typed(0) in ambiguous else all(map(_grants, others))
+    if not others_mean_success:
+        return rejections, ()
+    return rejections | ambiguous, (NOTE.format(_listed(ambiguous), _listed(others)),)
 
 
 def _is_answered(operation: Operation, f: str) -> bool:
@@ -61,9 +68,8 @@ def _refuses(result: Value) -> bool:
 
 def _grants(result: tuple[type, Value]) -> bool:
     """Return whether the result means success: true, a word such as `ok`, or a fencing token."""
-    return (
-        result == (bool, True) or result[0] is int or (isinstance(result[1], str) and known_meaning(result[1]) == "ok")
-    )
+    kind, value = result
+    return value is True or kind is int or (isinstance(value, str) and known_meaning(value) == "ok")
 
 
 def _listed(results: Iterable[tuple[type, Value]]) -> str:

@@ -43,9 +43,9 @@ def fitted(model: Model, history: History) -> Adapted:
     if not assumed_outputs:
         return Adapted(model, history)
     notes = (
-        f"{f} only echoes its input, so its result is assumed to be {format_model_value(it)}"
-        for f, it in assumed_outputs.items()
-        if it
+        f"{f} only echoes its input, so its result is assumed to be {format_model_value(output)}"
+        for f, output in assumed_outputs.items()
+        if output
     )
     history = with_values(
         history, lambda it: replace(it, output=assumed_outputs.get(it.f, it.output)) if it.outcome == "ok" else it
@@ -55,12 +55,12 @@ def fitted(model: Model, history: History) -> Adapted:
 
 def fits(model: Model, history: History) -> bool:
     """Return whether the model accepts some result for each operation name. If not, the file may be misinterpreted."""
-    return all(each.is_accepted() for each in _trials(model, fitted(model, history).history).values())
+    return all(probe.is_accepted() for probe in _trials(model, fitted(model, history).history).values())
 
 
 def accepts_anything(model: Model, history: History) -> bool:
     """Return whether the model allows any result for every probed operation and state."""
-    return all(each.is_free() for each in _trials(model, history).values())
+    return all(probe.is_free() for probe in _trials(model, history).values())
 
 
 def _with_whole_clients(model: Model, history: History) -> History:
@@ -72,7 +72,10 @@ def _with_whole_clients(model: Model, history: History) -> History:
     if not clients or model.beside is Model.beside or not any(_looks_at_process(model, each) for each in history):
         return history
     first: dict[str, int] = {}
-    whole = {process: it if isinstance(it, int) else first.setdefault(it, process) for process, it in sorted(clients)}
+    whole = {
+        process: client if isinstance(client, int) else first.setdefault(client, process)
+        for process, client in sorted(clients)
+    }
     return history.with_operations(replace(it, process=whole.get(it.process, it.process)) for it in history)
 
 
@@ -120,7 +123,8 @@ def _trials(model: Model, history: History) -> dict[str, _Trial]:
     """Replay the operations in call order. Pair each with the initial state and the states before and after it."""
     probes = defaultdict[str, _Trial](lambda: _Trial(model))
     states: dict[Value, State] = {}
-    for operation in (each for each in history if each.outcome == "ok" and each.f in model.functions):
+    successful = (each for each in history if each.outcome == "ok" and each.f in model.functions)
+    for operation in successful:
         probe = probes[operation.f]
         if len(probe.cases) < 3 * TRIED:
             before = states.get(operation.key, model.initial)

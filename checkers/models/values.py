@@ -40,7 +40,9 @@ def hashable(answer: Any) -> Any:
         return _HashableDict((name, hashable(value)) for name, value in answer.items())
     if type(answer) in (list, tuple) and not SIMPLE.issuperset(map(type, answer)):
         return tuple(map(hashable, answer))
-    return tuple(answer) if type(answer) is list else frozenset(answer) if type(answer) is set else answer
+    if type(answer) is list:
+        return tuple(answer)
+    return frozenset(answer) if type(answer) is set else answer
 
 
 class _HashableDict(dict[Hashable, Hashable]):

@@ -1,4 +1,9 @@
-"""Finds the responses that an operation could have returned, given all other responses up to its return."""
+"""Finds the responses that an operation could have returned, given all other responses up to its return.
+
+For example, a read that follows `write 1` and overlaps `write 2` may return 1 or 2. A breadth-first search enumerates
+the linearizations in which the culprit may return anything. Each search node consists of the linearized operations (a
+bit mask), the model state with its number, and the culprit's response once it has been linearized.
+"""
 
 from collections import deque
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -57,19 +62,20 @@ def allowed_answers(
     def numbered(state: State) -> tuple[int, State]:
         return numbers.setdefault(canonical(state), len(numbers)), state
 
-    work: deque[tuple[int, tuple[int, State], str | None]] = deque([(0, numbered(model.initial), None)])
+    queue: deque[tuple[int, tuple[int, State], str | None]] = deque([(0, numbered(model.initial), None)])
     for steps in range(WORK):
-        if not work:
+        if not queue:
             return tuple(sorted(responses, key=lambda text: (len(text), text)))
-        if len(responses) > MOST or steps + len(work) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
+        if len(responses) > MOST or steps + len(queue) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
             break
-        done, (state_id, state), response = work.popleft()
-        if steps * len(before) > HOPELESS * WORK * (done.bit_count() + 1):
+        done, (state_id, state), response = queue.popleft()
+        depth = done.bit_count() + 1
+        if steps * len(before) > HOPELESS * WORK * depth:
             break
         if (configuration := (done, state_id, response)) in seen:
             continue
         seen.add(configuration)
-        if not required & ~done:
+        if not required & ~done:  # The linearization is complete.
             if response is None:
                 break
             responses.add(response)
@@ -78,13 +84,13 @@ def allowed_answers(
             if predecessor_bit.get(before[i].index, 0) & ~done:
                 continue
             if before[i].index == culprit.index:
-                work += [
+                queue += [
                     (done | 1 << i, numbered(after), candidate) for candidate, after in _answers(model, state, culprit)
                 ]
             else:
                 if (state_id, i) not in successors:
                     successors[state_id, i] = [*map(numbered, model.after(state, before[i]))]
-                work += [(done | 1 << i, after, response) for after in successors[state_id, i]]
+                queue += [(done | 1 << i, after, response) for after in successors[state_id, i]]
     return ()
 
 
@@ -116,13 +122,15 @@ def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
 def _answers(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
     """Yield each possible (response, next state). The response is None if it is the recorded one or has no text."""
     steps = model.step(state, operation)
-    for output, following in steps:
-        is_optional = not model.is_read(operation) and any(it is not None and at == following for it, at in steps)
+    for output, next_state in steps:
+        is_optional = not model.is_read(operation) and any(
+            other_output is not None and other_state == next_state for other_output, other_state in steps
+        )
         if output is None and operation.output is not None and is_optional:
             continue  # The model allows a system to omit this output, but this system reports it.
         if output is ANY or model.agrees(operation.output, output):
-            yield None, following
+            yield None, next_state
         elif model.agrees is same:
-            yield dumps(output, ensure_ascii=False, default=repr), following
+            yield dumps(output, ensure_ascii=False, default=repr), next_state
         else:
-            yield model.describe_state(state) if output == state else None, following
+            yield model.describe_state(state) if output == state else None, next_state

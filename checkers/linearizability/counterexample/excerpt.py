@@ -43,7 +43,9 @@ class Part(Struct, frozen=True):
         """Build an unnamed counterexample from the forms whose indexes are in `kept`, and their recorded operations."""
         forms = {form.index: form for form in self.forms if form.index in kept}
         recorded = tuple(operation for operation in operations if operation.index in forms)
-        narrow = {*map(canonical, self.elements)} if self.elements is not None and model.narrowed is not None else None
+        elements = (
+            {*map(canonical, self.elements)} if self.elements is not None and model.narrowed is not None else None
+        )
         optional: set[int] = set()
         relaxed: list[Operation] = []
         for operation in recorded:
@@ -52,9 +54,11 @@ class Part(Struct, frozen=True):
                 optional.add(operation.index)
             if form in (operation, weakened(operation)):
                 continue
-            whole = model.blind(operation) if narrow is None else model.narrowed and model.narrowed(operation, narrow)
-            assert whole is not None, "a form is one of the weaker ones that the model gives"
-            relaxed.append(whole)
+            relaxed_form = (
+                model.blind(operation) if elements is None else model.narrowed and model.narrowed(operation, elements)
+            )
+            assert relaxed_form is not None, "a form is one of the weaker ones that the model gives"
+            relaxed.append(relaxed_form)
         return Evidence(
             culprit.key,
             recorded,
@@ -85,7 +89,7 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
     assert culprit.return_ is not None
     cut = culprit.return_ + 1
     before = prefix(model, operations, cut)
-    finders: Callable[[Sequence[Operation]], list[Operation]] | None = None
+    first_reads: Callable[[Sequence[Operation]], list[Operation]] | None = None
     for size in SIZES:
         certain = _certain(model, before, size)
         if certain is None:
@@ -93,10 +97,10 @@ def windows(model: Model, operations: Sequence[Operation], culprit: Operation) -
         forms = _since(model, before, certain)
         yield Part(tuple(forms), cut, certain)
         if size > SIZES[0] and model.access is not None:
-            finders = finders or _finders(model, before)
-            more = {form.index: form for form in (*forms, *finders(forms))}
-            if len(more) > len(forms):
-                yield Part(tuple(sorted(more.values(), key=lambda each: each.index)), cut, certain)
+            first_reads = first_reads or _finders(model, before)
+            extended = {form.index: form for form in (*forms, *first_reads(forms))}
+            if len(extended) > len(forms):
+                yield Part(tuple(sorted(extended.values(), key=lambda each: each.index)), cut, certain)
 
 
 def _certain(model: Model, operations: Sequence[Operation], size: int) -> Operation | None:
@@ -146,9 +150,9 @@ def _finders(model: Model, operations: Sequence[Operation]) -> Callable[[Sequenc
             if known is None or operation.return_ < (inf if known.return_ is None else known.return_):
                 first_read[access.reads] = operation
 
-    def of(forms: Sequence[Operation]) -> list[Operation]:
+    def first_reads(forms: Sequence[Operation]) -> list[Operation]:
         assert model.access is not None
         written = {model.access(form).writes for form in forms} - {ANY}
         return [first_read[value] for value in written if write_counts.get(value) == 1 and value in first_read]
 
-    return of
+    return first_reads

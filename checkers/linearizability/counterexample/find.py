@@ -9,7 +9,6 @@ function is one strategy, and returns None unless it finds a verified counterexa
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
-from itertools import chain
 from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
@@ -121,7 +120,8 @@ def from_elements(
     before = prefix(model, present, culprit.call)
     own = _elements([culprit])
     others = _elements(before[-MOST_ELEMENTS:])
-    for element in [value for key, value in (others | own).items() if (key in others) != (key in own)]:
+    disputed = [value for key, value in (others | own).items() if (key in others) != (key in own)]
+    for element in disputed:
         part = _narrowed(model, present, {each.index for each in present}, (element,))
         if fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, None, clock)
@@ -158,9 +158,13 @@ def from_windows(
     """Find a counterexample in growing windows before the culprit's return, and finally in the whole prefix."""
     assert culprit.return_ is not None
     cut = culprit.return_ + 1
-    whole = (Part(tuple(prefix(model, present, at)), at) for at in (cut,) if len(present) <= LARGEST)
-    parts = chain(windows(model, present, culprit), whole)
-    return _from_parts(model, operations, present, culprit, parts, clock)
+
+    def parts() -> Iterator[Part]:
+        yield from windows(model, present, culprit)
+        if len(present) <= LARGEST:
+            yield Part(tuple(prefix(model, present, cut)), cut)
+
+    return _from_parts(model, operations, present, culprit, parts(), clock)
 
 
 def _from_parts(

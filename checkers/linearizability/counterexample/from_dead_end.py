@@ -18,7 +18,7 @@ from .find import SMALL, evidence_for
 from .naming import MANY
 
 SHORT, LONG = 14, 40
-"""A proof with more operations is explained by the dead end: SHORT if its anomaly has no name, else LONG."""
+"""A longer proof is explained by the dead end. The limit depends on whether its anomaly has a name."""
 
 STATES: Final = 4
 OPERATIONS: Final = 8
@@ -46,6 +46,18 @@ def counterexample(
         conflicting = tuple(sorted(result.conflict.operations, key=lambda each: each.index))
         last = max(conflicting, key=lambda each: each.return_ or 0)
         return Evidence(last.key, conflicting, result.conflict.anomaly, last.index, is_proof=False)
+    return _from_dead_end(model, operations, result, culprit, proof, overall)
+
+
+def _from_dead_end(
+    model: Model,
+    operations: Sequence[Operation],
+    result: EngineResult,
+    culprit: Operation | None,
+    proof: Evidence | None,
+    overall: Deadline,
+) -> Evidence | None:
+    """Add the dead end to a long `proof`, or use it instead. Return `proof` unchanged if that does not help."""
     if overall.spent():
         return proof
     suspect = next(each for each in operations if each.index == proof.culprit) if proof else culprit
@@ -57,7 +69,8 @@ def counterexample(
         raise
     if order is None or order.dead_end is None:
         return proof
-    rejected, stuck = order.dead_end.operation, _stuck_point(model, order, order.dead_end)
+    rejected = order.dead_end.operation
+    stuck = _stuck_point(model, order, order.dead_end)
     if proof and (proof.anomaly != UNNAMED or len(proof.operations) <= LONG) and proof.culprit == rejected.index:
         return replace(proof, stuck=stuck)
     if proof and proof.anomaly != UNNAMED:
@@ -77,8 +90,11 @@ def counterexample(
 
 def _stuck_point(model: Model, order: Order, end: DeadEnd) -> StuckPoint:
     refusals = end.refusals[:STATES]
-    named = [end.operation, *(each for it in refusals for each in (it.left_by, it.displaces) if each is not None)]
-    selected = {each.index: each for each in named}
+    involved = [
+        end.operation,
+        *(each for refusal in refusals for each in (refusal.left_by, refusal.displaces) if each is not None),
+    ]
+    selected = {each.index: each for each in involved}
     for point in reversed(order.points):
         if len(selected) < OPERATIONS and point.before != point.after:
             selected.setdefault(point.operation.index, point.operation)

@@ -46,7 +46,7 @@ def evidence_near(
     columns = history.columns
     until = bisect_left(register.rows, culprit.return_, key=columns.call.__getitem__)
     # The final read distinguishes a lost write from an overwritten one.
-    final = (at for at in reversed(range(until, len(register.rows))) if register.columns.kind[at] == READ)
-    last = [*register.rows[max(0, until - NEAR) : until], *(register.rows[at] for at in islice(final, 1))]
-    values = {columns.values[number] for row in last for number in (columns.input[row], columns.output[row])}
+    later_reads = (i for i in reversed(range(until, len(register.rows))) if register.columns.kind[i] == READ)
+    nearby_rows = [*register.rows[max(0, until - NEAR) : until], *(register.rows[i] for i in islice(later_reads, 1))]
+    values = {columns.values[number] for row in nearby_rows for number in (columns.input[row], columns.output[row])}
     return evidence_for(model, concerning(history, register.key, values), result, culprit, clock)

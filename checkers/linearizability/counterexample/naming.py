@@ -56,35 +56,45 @@ def called(
 def with_anomaly(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline, *, blame_refused: bool = True
 ) -> Evidence:
-    """Add the anomaly's name, explanatory operations, possible states and allowed responses to a counterexample.
-
-    An explanatory operation becomes part of the proof if the proof still verifies. Otherwise it is marked as context.
-    """
+    """Add the anomaly's name, explanatory operations, possible states and allowed responses to a counterexample."""
     culprit = next(each for each in operations if each.index == evidence.culprit)
-    concerned = operations if len(operations) <= MANY else _concerned(model, operations, evidence)
-    classify = unnamed if concerned is None else model.anomaly
+    related = operations if len(operations) <= MANY else _concerned(model, operations, evidence)
+    classify = unnamed if related is None else model.anomaly
     forms = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
-    anomaly, explaining = classify(culprit, forms, concerned or ())
-    formerly = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
+    anomaly, explaining = classify(culprit, forms, related or ())
+    former_name = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
+
+    # A failed write names the anomaly only if its input was observed. Otherwise it is at most a hint.
     suspects = _explaining_failures(model, operations, evidence, clock) if blame_refused else ()
     if witnessed := _with_returned_input(model, operations, evidence, suspects):
         anomaly, explaining = REFUSED, witnessed
     elif suspects and anomaly != REFUSED:
-        formerly = REFUSED
-        explaining = (*explaining, *suspects) if anomaly == UNNAMED else explaining
+        former_name = REFUSED
+        if anomaly == UNNAMED:
+            explaining = (*explaining, *suspects)
     elif anomaly == UNNAMED and model.access is not None and blame_refused:
         suspects = explaining_refusals(model, operations, culprit, clock)
-        formerly = REFUSED if len(suspects) == 1 else ""
+        former_name = REFUSED if len(suspects) == 1 else ""
         explaining = (*explaining, *suspects[-SHOWN:])
-    named = replace(evidence, anomaly=anomaly, formerly=formerly)
+
+    named = replace(evidence, anomaly=anomaly, formerly=former_name)
     for operation in explaining:
-        if all(operation.index != other.index for other in named.operations):
-            more = tuple(sorted((*named.operations, operation), key=lambda each: each.index))
-            extended = replace(named, operations=more)
-            context = replace(extended, context=extended.context | {operation.index})
-            named = extended if is_evidence(model, operations, extended, clock) else context
+        named = _with_operation(model, operations, named, operation, clock)
     states = tuple(sorted(map(model.describe_state, states_before(model, named, clock))))
     return replace(named, states=states, answers=allowed_answers(model, operations, culprit, clock))
+
+
+def _with_operation(
+    model: Model, operations: Sequence[Operation], evidence: Evidence, added: Operation, clock: Deadline
+) -> Evidence:
+    """Add an explanatory operation: to the proof if that still verifies, and otherwise as context."""
+    if any(added.index == other.index for other in evidence.operations):
+        return evidence
+    combined = sorted((*evidence.operations, added), key=lambda operation: operation.index)
+    extended = replace(evidence, operations=tuple(combined))
+    if is_evidence(model, operations, extended, clock):
+        return extended
+    return replace(extended, context=extended.context | {added.index})
 
 
 def _with_returned_input(

@@ -32,23 +32,24 @@ def explaining_refusals(
     assert culprit.return_ is not None
     access, end = model.access, culprit.return_
     changes = [each for each in operations if each.outcome == "ok" and access(each).writes is not ANY]
-    since = max((each.call for each in changes if each.precedes(culprit)), default=-1)
-    refused = [
+    last_change_call = max((each.call for each in changes if each.precedes(culprit)), default=-1)
+    suspects = [
         each
         for each in operations
-        if each.outcome == "fail" and each.call < end and since < (each.return_ or 0)
+        if each.outcome == "fail" and each.call < end and last_change_call < (each.return_ or 0)
         if access(each).writes is not ANY
     ]
-    overwritten = (each.return_ or 0 for each in changes if culprit.precedes(each) and access(each).reads is ANY)
-    cut = min(overwritten, default=max(each.return_ or each.call for each in operations)) + 1
-    known = prefix(model, relevant(model, operations), cut) if 0 < len(refused) <= MOST_SUSPECTS else []
-    if not 0 < len(known) <= LONGEST:
+    overwrite_returns = (each.return_ or 0 for each in changes if culprit.precedes(each) and access(each).reads is ANY)
+    cut = min(overwrite_returns, default=max(each.return_ or each.call for each in operations)) + 1
+    checked_prefix = prefix(model, relevant(model, operations), cut) if 0 < len(suspects) <= MOST_SUSPECTS else []
+    if not 0 < len(checked_prefix) <= LONGEST:
         return ()
     explaining = []
-    for write in refused:
-        together = sorted((*known, weakened(write)), key=lambda each: each.index)
+    for write in suspects:
+        together = sorted((*checked_prefix, weakened(write)), key=lambda each: each.index)
         validity = choose.decide(model, together, clock.within(LOOK)).validity
         if validity is Validity.UNKNOWN:
             return ()
-        explaining += [write] * (validity is Validity.VALID)
+        if validity is Validity.VALID:
+            explaining.append(write)
     return tuple(explaining)

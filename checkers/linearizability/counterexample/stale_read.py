@@ -11,7 +11,7 @@ from math import inf
 
 from splitbrain.histories.operation import Operation
 
-from ...models.model import ANY, Model
+from ...models.model import ANY, Access, Model
 from ...models.values import canonical
 
 Other = tuple[float, int, Hashable]
@@ -26,31 +26,42 @@ def first_stale_read(model: Model, operations: Sequence[Operation]) -> tuple[Ope
     if model.access is None:
         return None
     accesses = [model.access(operation) for operation in operations]
-    written: dict[Hashable, tuple[list[int], list[float]]] = {canonical(model.initial): ([-1], [-1])}
-    for operation, access in zip(operations, accesses, strict=True):
-        if access.writes is not ANY:
-            calls, ends = written.setdefault(access.writes, ([], []))
-            calls.append(operation.call)
-            ends.append(inf if operation.return_ is None else operation.return_)
-    latest = {value: (calls, [*accumulate(ends, max)]) for value, (calls, ends) in written.items()}
-    soonest = _soonest(operations, [each.reads if each.writes is ANY else each.writes for each in accesses])
+    write_times = _write_times(model, operations, accesses)
+    values_after = [access.reads if access.writes is ANY else access.writes for access in accesses]
+    witnesses = _soonest(operations, values_after)
     calls = [operation.call for operation in operations]
+
     earliest: tuple[Operation, Operation] | None = None
-    for operation, access in zip(operations, accesses, strict=True):
-        if operation.return_ is None or access.reads is ANY or access.reads not in latest:
+    earliest_return = inf
+    for read, access in zip(operations, accesses, strict=True):
+        if read.return_ is None or read.return_ > earliest_return:
             continue
-        if earliest is not None and earliest[1].return_ is not None and earliest[1].return_ < operation.return_:
+        if access.reads is ANY or access.reads not in write_times:
             continue
-        begun, ends = latest[access.reads]
-        last = bisect_left(begun, operation.return_) - 1
-        gone = ends[last] if last >= 0 else inf
-        if gone >= operation.call:
+        write_calls, latest_returns = write_times[access.reads]
+        last_source = bisect_left(write_calls, read.return_) - 1
+        sources_returned = latest_returns[last_source] if last_source >= 0 else inf
+        if sources_returned >= read.call:
             continue
-        for end, place, value in soonest[bisect_left(calls, gone)]:
-            if value != access.reads and end < operation.call:
-                earliest = operations[place], operation
+        for witness_return, index, value in witnesses[bisect_left(calls, sources_returned)]:
+            if value != access.reads and witness_return < read.call:
+                earliest = operations[index], read
+                earliest_return = read.return_
                 break
     return earliest
+
+
+def _write_times(
+    model: Model, operations: Sequence[Operation], accesses: Sequence[Access]
+) -> dict[Hashable, tuple[list[int], list[float]]]:
+    """Map each value to the call positions of its writes, and to the running maximum of their return positions."""
+    times: dict[Hashable, tuple[list[int], list[float]]] = {canonical(model.initial): ([-1], [-1])}
+    for operation, access in zip(operations, accesses, strict=True):
+        if access.writes is not ANY:
+            calls, returns = times.setdefault(access.writes, ([], []))
+            calls.append(operation.call)
+            returns.append(inf if operation.return_ is None else operation.return_)
+    return {value: (calls, [*accumulate(returns, max)]) for value, (calls, returns) in times.items()}
 
 
 def _soonest(operations: Sequence[Operation], values: Sequence[Hashable]) -> list[tuple[Other, ...]]:
@@ -65,6 +76,10 @@ def _soonest(operations: Sequence[Operation], values: Sequence[Hashable]) -> lis
     return soonest[::-1]
 
 
-def _two(others: Sequence[Other]) -> tuple[Other, ...]:
-    second = next((other for other in others if other[2] != others[0][2]), None)
-    return (others[0],) if second is None else (others[0], second)
+def _two(witnesses: Sequence[Other]) -> tuple[Other, ...]:
+    """Return the first witness, and the first one with a different value if there is one."""
+    _, _, first_value = witnesses[0]
+    for end, index, value in witnesses:
+        if value != first_value:
+            return witnesses[0], (end, index, value)
+    return (witnesses[0],)

@@ -35,6 +35,7 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
     possible: dict[object, State] = {}
     seen: set[object] = set()
     reached: set[int] = set()
+    # Each entry: the linearized operations as a bit mask, the state before the last of them, and that operation.
     work: deque[tuple[int, State, Operation | None]] = deque([(0, model.initial, None)])
     for steps in count():
         if not work:
@@ -54,6 +55,7 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
                     # A different order of the same operations often gives the same state. Defer it, so that a search
                     # that is too large reaches its limit sooner.
                     next_done = done | 1 << i
-                    (work.appendleft if next_done in reached else work.append)((next_done, state, operation))
+                    push = work.appendleft if next_done in reached else work.append
+                    push((next_done, state, operation))
                     reached.add(next_done)
     return tuple(possible.values()) if len(possible) <= MOST and len(seen) * len(others) <= WORK else ()

@@ -92,7 +92,8 @@ def _losses_in_register(
     for each in operations:  # A failed write counts too, because it would be another explanation.
         sources[access(weakened(each) if each.outcome == "fail" else each).writes].append(each)
 
-    for update in (each for each in writes if access(each).reads is not ANY):
+    updates = (write for write in writes if access(write).reads is not ANY)
+    for update in updates:
         if clock.spent():
             return
         old = access(update).reads

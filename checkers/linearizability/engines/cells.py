@@ -61,7 +61,8 @@ def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1
     step = model.step
     if not isinstance(step, CompiledStep) or step.agrees is not model.agrees:
         return None
-    numbers, initial = _Numbers(LARGEST // repeats), step.cells(model.initial)
+    numbers = _Numbers(LARGEST // repeats)
+    initial = step.cells(model.initial)
     codes: dict[tuple[int, ...], int] = {}
     try:
         code = array("i", [codes.setdefault(numbers.program(step.program(each)), len(codes)) for each in operations])
@@ -91,19 +92,19 @@ class _Numbers:
         """Encode each instruction as four numbers."""
         numbers: list[int] = []
         cells = self.cells
-        for each in instructions:
-            do, cell, value, other = each.do, each.cell, each.value, each.other
-            if do is _TAKE:
+        for instruction in instructions:
+            opcode, cell, value, other = instruction.do, instruction.cell, instruction.value, instruction.other
+            if opcode is _TAKE:
                 number = self._element(value)
             elif type(value) is int and 0 <= value < LARGEST:
                 number = value
             else:
-                number = 0 if value is None and do in _WITHOUT_VALUE else self.value(value)
-            if do in _ADDING:
+                number = 0 if value is None and opcode in _WITHOUT_VALUE else self.value(value)
+            if opcode in _ADDING:
                 self._added += abs(number)
                 if self._added >= self._most_added:
                     raise NoProgramError
-            numbers += do, 0 if cell is None else cells[cell], number, 0 if other is None else cells[other]
+            numbers += opcode, 0 if cell is None else cells[cell], number, 0 if other is None else cells[other]
         return tuple(numbers)
 
     def value(self, value: object) -> int:

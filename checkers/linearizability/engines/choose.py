@@ -39,13 +39,12 @@ def decide(
         if BY_NAME[engine].decides not in ("", kind):
             raise InapplicableError(f"it does not support the model {model.name}")
         return replace(_by(BY_NAME[engine], problem, limits), choice="it was requested")
-    *first, last = (candidate for candidate in ENGINES if candidate.decides in ("", kind))
+    *preferred, fallback = (candidate for candidate in ENGINES if candidate.decides in ("", kind))
     declined = ""
-    for candidate in first:
+    for candidate in preferred:
         try:
-            result = _by(
-                candidate, problem, replace(limits, seconds=limits.seconds and limits.seconds * candidate.share)
-            )
+            seconds = limits.seconds and limits.seconds * candidate.share
+            result = _by(candidate, problem, replace(limits, seconds=seconds))
         except InapplicableError as why:
             if candidate.decides and not declined:
                 declined = f"not {candidate.name}: {why}"
@@ -53,7 +52,7 @@ def decide(
         if result.validity is not Validity.UNKNOWN or candidate.share == 1:
             break
     else:
-        result = _by(last, problem, limits)
+        result = _by(fallback, problem, limits)
     return replace(result, choice=declined or _why(result.engine))
 
 

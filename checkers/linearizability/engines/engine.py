@@ -117,6 +117,5 @@ def limit_reached(reason: StopReason, max_states: int | None) -> str:
     """Describe the limit that stopped an engine."""
     if reason is StopReason.CONFIGURATIONS:
         return f"the search reached {max_states} states"
-    return {StopReason.TIME: "the time limit was reached", StopReason.MEMORY: "the memory limit was reached"}.get(
-        reason, "it was stopped"
-    )
+    descriptions = {StopReason.TIME: "the time limit was reached", StopReason.MEMORY: "the memory limit was reached"}
+    return descriptions.get(reason, "it was stopped")

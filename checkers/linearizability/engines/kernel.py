@@ -33,6 +33,9 @@ else:
 
 _UNLIMITED: Final = 2**63
 
+_VALID, _INVALID, _UNDECIDED = range(3)
+"""The outcome codes of native engines."""
+
 AnyColumns: TypeAlias = RegisterColumns | TableColumns | CellColumns
 """The encodings that `search` accepts."""
 
@@ -78,7 +81,7 @@ def zones(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> SearchResult 
     outcome, reason, order_bytes = _kernel.zones(*_row(columns), *_limits(limits))
     if reason:
         return SearchResult(None, reason=StopReason(reason))
-    return None if outcome == 2 else SearchResult(outcome == 0, order=_numbers("i", order_bytes))
+    return None if outcome == _UNDECIDED else SearchResult(outcome == _VALID, order=_numbers("i", order_bytes))
 
 
 def columns_of(model: Model, operations: Sequence[Operation], limits: Limits = NO_LIMITS) -> AnyColumns:
@@ -123,7 +126,7 @@ def search(
         )
     outcome, decided_by, reason, order, operation, since, states, configurations = result
     return SearchResult(
-        valid=None if outcome == 2 else outcome == 0,
+        valid=None if outcome == _UNDECIDED else outcome == _VALID,
         way=SearchMethod(decided_by),
         reason=StopReason(reason),
         order=_numbers("i", order),
@@ -230,8 +233,10 @@ def decide_registers(
 
     For each register, `ends` has the end of its rows, `values` its number of values, and `configurations` its limit.
     """
-    each = ends, values, array("Q", configurations)
-    return _decisions(*_kernel.decide_registers(*_row(columns)[:5], rows, *each, ALL_RULES, PATIENCE, *_limits(limits)))
+    per_register = ends, values, array("Q", configurations)
+    return _decisions(
+        *_kernel.decide_registers(*_row(columns)[:5], rows, *per_register, ALL_RULES, PATIENCE, *_limits(limits))
+    )
 
 
 def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", limits: Limits) -> Iterator[Decision]:
@@ -245,10 +250,11 @@ def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", lim
 
 
 def _decisions(*raw: bytes) -> Iterator[Decision]:
-    *of_keys, rows = (_numbers("i", each) for each in raw)
+    *per_key, rows = (_numbers("i", buffer) for buffer in raw)
     begin = 0
-    for outcome, searched, configurations, end in zip(*of_keys, strict=False):
-        yield Decision((True, False, None)[outcome], bool(searched), configurations, rows[begin:end])
+    for outcome, searched, configurations, end in zip(*per_key, strict=False):
+        valid = None if outcome == _UNDECIDED else outcome != _INVALID
+        yield Decision(valid, bool(searched), configurations, rows[begin:end])
         begin = end
 
 

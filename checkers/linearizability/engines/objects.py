@@ -43,18 +43,20 @@ class Objects(Struct, frozen=True):
 
 def objects(model: Model, history: Columns) -> Objects:
     """Group rows by object, in order of first use. The model's partition must depend only on the key."""
-    of_rows, first = kinds(history.key)
+    key_of_row, first_rows = kinds(history.key)
     object_ids: dict[Value, int] = {}  # A key may have several numbers.
-    of_kinds = [object_ids.setdefault(model.partition(each), len(object_ids)) for each in history.operations(first)]
-    row_objects = take_rows(array("i", of_kinds), of_rows)
+    object_of_key = [
+        object_ids.setdefault(model.partition(each), len(object_ids)) for each in history.operations(first_rows)
+    ]
+    row_objects = take_rows(array("i", object_of_key), key_of_row)
     rows, ends = grouped(row_objects, len(object_ids))
-    operations = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]
-    happened = history.outcomes - {OUTCOMES.index("fail")}
-    if happened != history.outcomes:
-        unfailed_rows = rows_with(history.outcome, happened)
+    sizes = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]
+    unfailed_outcomes = history.outcomes - {OUTCOMES.index("fail")}
+    if unfailed_outcomes != history.outcomes:
+        unfailed_rows = rows_with(history.outcome, unfailed_outcomes)
         rows, ends = grouped(take_rows(row_objects, unfailed_rows), len(object_ids))
         rows = take_rows(unfailed_rows, rows)
-    return Objects([*object_ids], operations, ends, rows)
+    return Objects([*object_ids], sizes, ends, rows)
 
 
 def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limits) -> CellColumns | TableColumns | None:
@@ -62,17 +64,17 @@ def columns_of(model: Model, history: Columns, rows: "array[int]", limits: Limit
 
     May raise TooManyStatesError, LimitReachedError, or HistoryError for an operation that the model rejects.
     """
-    kind, first = kinds(
-        *(take_rows(each, rows) for each in (history.f, history.outcome, history.input, history.output))
+    example_of_row, first_rows = kinds(
+        *(take_rows(column, rows) for column in (history.f, history.outcome, history.input, history.output))
     )
-    examples = history.operations(take_rows(rows, first))
+    examples = history.operations(take_rows(rows, first_rows))
     columns: CellColumns | TableColumns | None = cell_columns(model, examples, repeats=len(rows) + 1)
     if columns is None:
         if model.beside is not Model.beside or len(examples) * REPEATED > len(rows):
             return None
         columns = table_columns(model, examples, STATES, limits)
     times = Times(take_rows(history.call, rows), take_rows(history.return_, rows))
-    return replace(columns, times=times, code=take_rows(columns.code, kind))
+    return replace(columns, times=times, code=take_rows(columns.code, example_of_row))
 
 
 def decide(columns: CellColumns | TableColumns, rows: "array[int]", limits: Limits) -> kernel.Decision:

@@ -50,8 +50,10 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
     longest = info.partial_linearizations()[0]
     if validity is Validity.INVALID:
         ordered = {*max(longest, key=len, default=[])}
-        left = [(it.return_, it.index) for at, it in enumerate(operations) if at not in ordered and it.return_]
-        return EngineResult(validity, work=work, reached=min(left)[1] if left else None)
+        unordered = [
+            (other.return_, other.index) for row, other in enumerate(operations) if row not in ordered and other.return_
+        ]
+        return EngineResult(validity, work=work, reached=min(unordered)[1] if unordered else None)
     order = tuple(operations[position].index for position in longest[0]) if longest else ()
     return EngineResult(validity, order=order, work=work)
 

@@ -56,11 +56,12 @@ class Registers(Struct, frozen=True):
     def __iter__(self) -> Iterator[Register]:
         return map(self.__getitem__, range(len(self)))
 
-    def __getitem__(self, place: int) -> Register:
-        span, shared = slice(self.ends[place - 1] if place else 0, self.ends[place]), self.columns
+    def __getitem__(self, index: int) -> Register:
+        span = slice(self.ends[index - 1] if index else 0, self.ends[index])
+        shared = self.columns
         times = Times(shared.times.call[span], shared.times.return_[span])
-        columns = RegisterColumns(times, shared.kind[span], shared.a[span], shared.b[span], self.values[place], 0)
-        return Register(self.keys[place], self.operations[place], self.rows[span], columns)
+        columns = RegisterColumns(times, shared.kind[span], shared.a[span], shared.b[span], self.values[index], 0)
+        return Register(self.keys[index], self.operations[index], self.rows[span], columns)
 
 
 def is_register(model: Model) -> bool:
@@ -81,12 +82,21 @@ def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Reg
 
 
 class Numbers:
-    """Lookup tables indexed by the history's value numbers. registers.hpp describes them."""
+    """Lookup tables indexed by the history's value numbers, as registers.hpp expects them.
+
+    Attributes:
+        kind: READ, WRITE or CAS for an operation's name.
+        truth: 0 for False, 1 for True, and 2 for any other value.
+        same: The canonical number, which equal values share. The initial value has 0.
+        first, second: The canonical numbers of a pair's elements, or NOWHERE if the value is not a pair.
+        count: A bound that exceeds every canonical number.
+    """
 
     def __init__(self, history: Columns, initial: Hashable) -> None:
         values, size = history.values, len(history.values)
         types = [*map(type, values)]
-        kind, truth = bytearray([_NONE]) * size, bytearray([2]) * size
+        kind = bytearray([_NONE]) * size
+        truth = bytearray([2]) * size
         for index in distinct(history.f):
             kind[index] = _KINDS.get(str(values[index]), _NONE)
         present = {*types}
@@ -98,11 +108,13 @@ class Numbers:
         # Fast path: all values are distinct, and None has number 0.
         if present <= SIMPLE and initial is None and len({*values}) == size:
             # 0, 1, 2, … without creating int objects
-            self.same, self.count = grouped(array("i", [0]) * size, 1)[0], size
+            self.same, _ = grouped(array("i", [0]) * size, 1)
+            self.count = size
             return
         listed: Sequence[Any] = values
         pair_indices = [index for index in _places(types, tuple) if len(listed[index]) == 2]
         forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, pair_indices))])
+        # A canonical number is the index of the value's first occurrence in `forms`.
         numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
         self.same, self.count = numbers[1 : size + 1], len(numbers)
         for index, first, second in zip(pair_indices, numbers[size + 1 :: 2], numbers[size + 2 :: 2], strict=True):

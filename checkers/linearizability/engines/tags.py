@@ -19,6 +19,8 @@ from .meter import Limits
 from .registers import FAIL, OK, Numbers, Registers, as_registers
 
 _KINDS = {"get": READ, "put": WRITE, "delete": WRITE, "create": CAS, "put-if": CAS, "delete-if": CAS}
+_TRUE, _NOT_BOOLEAN = 1, 2
+"""Entries of `ValueTables.truth`."""
 _MISSING = 0
 """The number of null, which is the value of a key without an object."""
 
@@ -35,13 +37,16 @@ def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | No
     tagged, untagged = rows.split(rows.with_content)
     key, content = take_rows(rows.key, tagged + untagged), take_rows(rows.content, tagged + untagged)
     new_tags = array("i", range(numbers.count, numbers.count + len(untagged)))
-    kind, first = kinds(key, content)
-    guesses = take_rows(take_rows(rows.tag, tagged) + new_tags, take_rows(first, kind[len(tagged) :]))
+    # Group by key and content. Tagged rows come first, so a group's first member has a recorded tag if any member has.
+    group_of, first_members = kinds(key, content)
+    candidates = take_rows(rows.tag, tagged) + new_tags
+    guesses = take_rows(candidates, take_rows(first_members, group_of[len(tagged) :]))
     tag = _with(rows.tag, untagged, guesses)
 
     # Each row uses its row index as the value number of its name, input and output. The keys are numbered after the
     # rows.
-    own, keys = _every(size), take_rows(_every(size + numbers.count)[size:], rows.key)
+    own = _every(size)
+    keys = take_rows(_every(size + numbers.count)[size:], rows.key)
     filler = array("i", [NOWHERE]) * numbers.count
     arrays = kernel.registers(
         (own, keys, own, own, history.call, history.return_, history.outcome),
@@ -63,27 +68,34 @@ def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | No
 
 
 class _Rows:
-    """The key, content, tag and expected tag of each operation, as columns of canonical value numbers."""
+    """The key, content, tag and expected tag of each operation, as columns of canonical value numbers.
+
+    All work is on whole arrays: `take_rows` gathers, `among` filters rows by a column, and `+` concatenates.
+    """
 
     def __init__(self, history: Columns, numbers: Numbers) -> None:
-        self._history, size = history, len(history)
-        nothing, truth = array("i", [_MISSING]) * size, take_rows(array("B", numbers.truth), history.output)
+        self._history = history
+        nulls = array("i", [_MISSING]) * len(history)
+        truth = take_rows(array("B", numbers.truth), history.output)
         kind_by_name = array("B", bytes(len(history.values)))
         for number in distinct(history.f):
             kind_by_name[number] = _KINDS[str(history.values[number])]
-        self.kind, self.key = take_rows(kind_by_name, history.f), take_rows(numbers.same, history.key)
-        self.is_done = take_rows(array("B", [0, 1, 1]), array("i", truth))
+        self.kind = take_rows(kind_by_name, history.f)
+        self.key = take_rows(numbers.same, history.key)
+        self.is_done = take_rows(array("B", [0, 1, 1]), array("i", truth))  # Whether the output is not False.
         outputs = take_rows(numbers.same, history.output)
 
-        def part(of_values: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
-            return take_rows(of_values, take_rows(column, rows))
+        def part(table: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
+            return take_rows(table, take_rows(column, rows))
 
         gets = among(self._named("get"), history.outcome, {OK})
         hits = _filled(gets, outputs)
-        whole, replacing, deleting = self._named("put", "create"), self._named("put-if"), self._named("delete-if")
-        puts = self._named("put") + among(self._named("create", "put-if"), truth, {1, 2})
+        plain_puts = self._named("put", "create")
+        replacing = self._named("put-if")
+        deleting = self._named("delete-if")
+        puts = self._named("put") + among(self._named("create", "put-if"), truth, {_TRUE, _NOT_BOOLEAN})
         puts = among(puts, history.outcome, history.outcomes - {FAIL})
-        tagged = among(among(puts, history.outcome, {OK}), truth, {2})
+        tagged = among(among(puts, history.outcome, {OK}), truth, {_NOT_BOOLEAN})
         contents = part(numbers.first, history.output, hits)
         conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
         tags = part(numbers.second, history.output, hits)
@@ -93,10 +105,10 @@ class _Rows:
             tags = array("i", [max(each, _MISSING) for each in tags])
         has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
         self.are_regular = has_tags and not among(rows_with(contents, {_MISSING}), tags, {_MISSING})
-        written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
-        self.content = _with(nothing, hits + whole + replacing, contents + written)
-        self.tag = _with(nothing, hits + tagged, tags + take_rows(outputs, tagged))
-        self.expected = _with(nothing, replacing + deleting, conditions)
+        written = part(numbers.same, history.input, plain_puts) + part(numbers.second, history.input, replacing)
+        self.content = _with(nulls, hits + plain_puts + replacing, contents + written)
+        self.tag = _with(nulls, hits + tagged, tags + take_rows(outputs, tagged))
+        self.expected = _with(nulls, replacing + deleting, conditions)
         self.with_content = puts + _filled(hits, self.content) if self.are_regular else puts
 
     def _named(self, *names: str) -> "array[int]":

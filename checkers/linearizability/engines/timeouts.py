@@ -39,7 +39,7 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
     counters = None if is_brief else counters_of(columns)
     if counters is None:
         return kernel.search(columns, limits)
-    searches = deque([(False, FIRST_RESTRICTED_WIDTH), (True, 1)])
+    searches = deque([(False, FIRST_RESTRICTED_WIDTH), (True, 1)])  # (is relaxed, width)
     spent = 0
 
     def allowed(configurations: int) -> int:
@@ -129,7 +129,7 @@ def _linearization(columns: RegisterColumns, counters: "array[int]", updates: It
     overwritten: list[int] = []
     value = columns.initial
 
-    def place_reads() -> None:
+    def linearize_reads() -> None:
         order.extend(read for read in reads if columns.step(value, read) != NOWHERE)
         reads[:] = [read for read in reads if columns.step(value, read) == NOWHERE]
 
@@ -141,12 +141,12 @@ def _linearization(columns: RegisterColumns, counters: "array[int]", updates: It
                     overwritten.clear()
                 order.append(unused[counters[update]].popleft() if counters[update] else update)
                 value = columns.b[update]
-                place_reads()
+                linearize_reads()
         elif columns.times.return_[event] == NEVER:
             unused[counters[event]].append(event)
         elif columns.is_pure(event):
             reads.append(event)
-            place_reads()
+            linearize_reads()
         elif event not in applied:
             overwritten.append(event)
     return order

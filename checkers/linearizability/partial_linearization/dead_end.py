@@ -99,12 +99,12 @@ class Search:
         self._bits = {each.index: 1 << i for i, each in enumerate(self._operations)}
         self._awaited = {index: self._bits.get(before.get(index, -1), 0) for index in self._bits}
         self._answered = (1 << sum(each.return_ is not None for each in self._operations)) - 1
-        self._goal = self._bits[stuck.index].bit_length()
+        self._goal = self._bits[stuck.index].bit_length()  # The reach of a path that gets past `stuck`.
         self._seen: defaultdict[Hashable, list[int]] = defaultdict(list)
         self._waiting: list[tuple[int, int, int, _Path]] = []
         self._numbers = count()
         self._steps = 0
-        self._meetings: dict[Hashable, tuple[tuple[int, int], _Meeting]] = {}
+        self._meetings: dict[Hashable, tuple[tuple[int, int], _Meeting]] = {}  # The best score and attempt per state.
         self._best = _Path((), 0, states[0])
         self._follow(states, known)
         while self._waiting and self._steps < STEPS and not (self._meetings and clock.spent()):
@@ -120,10 +120,10 @@ class Search:
     def refusals(self) -> list[Refusal]:
         """The candidate states, sorted by furthest progress and then by fewest pending operations."""
         found = []
-        for (reach, _), meeting in sorted(self._meetings.values(), key=itemgetter(0), reverse=True):
+        for (reach, _), attempt in sorted(self._meetings.values(), key=itemgetter(0), reverse=True):
             fits_others = reach >= self._goal
-            if meeting.is_allowed != fits_others:
-                found.append(Refusal(meeting.state, meeting.left_by, None if fits_others else self._operations[reach]))
+            if attempt.is_allowed != fits_others:
+                found.append(Refusal(attempt.state, attempt.left_by, None if fits_others else self._operations[reach]))
         return found
 
     def _follow(self, states: Sequence[State], known: Sequence[Operation]) -> None:
@@ -145,30 +145,31 @@ class Search:
 
     def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:
         self._steps += 1
-        states, meeting = self._model.after(path.state, operation), path.meeting
+        states = self._model.after(path.state, operation)
+        attempt = path.meeting
         if operation is self.stuck:
-            meeting = _Meeting(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
+            attempt = _Meeting(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
             states = states or (*self._model.after(path.state, weakened(operation)), path.state)
         for state in states:
             left_by = path.left_by if state == path.state else operation
-            yield _Path((*path.operations, operation), path.done | self._bits[operation.index], state, left_by, meeting)
+            yield _Path((*path.operations, operation), path.done | self._bits[operation.index], state, left_by, attempt)
 
     def _add(self, path: _Path, pending_count: int) -> None:
         """Record and enqueue a path, unless an equivalent path used a subset of its pending operations.
 
         Paths to which the search added fewer pending operations go first, because their combinations explode.
         """
-        meeting, reach = path.meeting, _reach(path)
-        equals = self._seen[path.done & self._answered, canonical(path.state), meeting and (meeting.form,)]
-        if any(not done & ~path.done for done in equals):
+        attempt, reach = path.meeting, _reach(path)
+        equivalent_masks = self._seen[path.done & self._answered, canonical(path.state), attempt and (attempt.form,)]
+        if any(not done & ~path.done for done in equivalent_masks):
             return
-        equals.append(path.done)
-        if meeting is not None:
-            merit = min(reach, self._goal), -(path.done & ~self._answered).bit_count()
-            if meeting.form not in self._meetings or merit > self._meetings[meeting.form][0]:
-                self._meetings[meeting.form] = merit, meeting
+        equivalent_masks.append(path.done)
+        if attempt is not None:
+            score = min(reach, self._goal), -(path.done & ~self._answered).bit_count()
+            if attempt.form not in self._meetings or score > self._meetings[attempt.form][0]:
+                self._meetings[attempt.form] = score, attempt
         if reach < self._goal:
-            if meeting is None or meeting.is_allowed:
+            if attempt is None or attempt.is_allowed:
                 self._best = max(self._best, path, key=self._merit)
             heappush(self._waiting, (pending_count, -len(path.operations), next(self._numbers), path))
 

@@ -65,9 +65,12 @@ class Window:
     """Tracks the operations that are open at the current event, and applies the pruning rules."""
 
     def __init__(self, columns: Columns, events: list[int], rules: PruningRule) -> None:
-        self.columns, self.events = columns, events
-        self.greedy, self.symmetry = PruningRule.GREEDY in rules, PruningRule.SYMMETRY in rules
-        self.live, self.dominance = PruningRule.LIVE in rules, PruningRule.DOMINANCE in rules
+        self.columns = columns
+        self.events = events
+        self.greedy = PruningRule.GREEDY in rules
+        self.symmetry = PruningRule.SYMMETRY in rules
+        self.live = PruningRule.LIVE in rules
+        self.dominance = PruningRule.DOMINANCE in rules
         self.register = columns if isinstance(columns, RegisterColumns) else None
         self.outlook = None if self.register is None else Outlook(self.register, events)
         self.dead = self.outlook is not None and PruningRule.DEAD in rules and not self.outlook.any_differs
@@ -175,7 +178,7 @@ class Window:
         waiting = [operation for operation, bit in self.open.items() if not mask & bit]
         absorbs = self.greedy and self.register is not None  # If so, all legal reads are already linearized.
         endangered = self.live and self.is_endangered(position, state)
-        moves = []
+        moves = []  # (score, negated return position, operation)
         for operation in waiting:
             if absorbs and pure[operation]:
                 continue
@@ -187,10 +190,10 @@ class Window:
         moves.sort()
         if self.symmetry and len(moves) > 1:
             moves = self._first_of_each_kind(moves)
-        chosen = [move[2] for move in moves]
+        chosen = [operation for _, _, operation in moves]
         if not self.members:
             return chosen
-        pending = []
+        pending = []  # (score, choice)
         for number, members in enumerate(self.members):
             if used[number] < self.available[number]:
                 operation = members[used[number]]
@@ -202,6 +205,7 @@ class Window:
                 ):
                     pending.append((self._helps(following, operation, target), ~number))
         pending.sort(reverse=True)
+        # Pending operations are tried last, unless one enables the target and no open operation does.
         if pending and pending[0][0] and not (moves and moves[-1][0]):
             chosen.append(pending.pop(0)[1])
         return [choice for _, choice in pending] + chosen
@@ -241,12 +245,12 @@ class Window:
         register = self.register
         if register is None or register.kind[operation] != WRITE:
             return
-        waits = [each for each, bit in self.open.items() if not mask & bit and each != operation]
+        waiting = [other for other, bit in self.open.items() if not mask & bit and other != operation]
         placed = set()
-        for write in waits:
+        for write in waiting:
             if register.kind[write] == WRITE and self.is_dead(position, register.b[write]):
                 yield write
-                for read in waits:
+                for read in waiting:
                     if register.kind[read] == READ and register.a[read] == register.b[write] and read not in placed:
                         placed.add(read)
                         yield read

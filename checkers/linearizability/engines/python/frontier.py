@@ -58,13 +58,19 @@ class _Search:
     def __init__(
         self, columns: RegisterColumns, counters: Sequence[int], width: int, limits: Limits, *, is_relaxed: bool
     ) -> None:
-        self.columns, self.width, self.is_relaxed = columns, width, is_relaxed
-        self.max_configurations, self.meter = limits.configurations, Meter(limits)
-        self.configurations, self.is_exact, self.position, self.held = 0, True, 0, 0
+        self.columns = columns
+        self.width = width
+        self.is_relaxed = is_relaxed
+        self.max_configurations = limits.configurations
+        self.meter = Meter(limits)
+        self.configurations = 0
+        self.is_exact = True
+        self.position = 0
+        self.held = 0  # An estimate of the peak number of configurations in memory.
         self.meter.watch(lambda: CONFIGURATION_BYTES * self.held)
         bits = range(max(counters, default=0).bit_length())
         self.increments = {at: [mask >> bit & 1 for bit in bits] for at, mask in enumerate(counters) if mask}
-        self.supply = (0,) * len(bits)
+        self.supply = (0,) * len(bits)  # For each counter, the number of timed-out updates called so far.
         self.reads: set[int] = set()
         self.open_updates: list[int] = []
         self.timed_out: dict[int, int] = {}

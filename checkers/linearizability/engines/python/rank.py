@@ -24,18 +24,20 @@ def ranked(columns: RegisterColumns, meter: Meter) -> tuple[RegisterColumns, "ar
     meter.look()
     order = array("i", sorted(range(len(calls)), key=calls.__getitem__))
     meter.look()
-    by_return = sorted((returns[each], number) for number, each in enumerate(order) if returns[each] != NO_TIME)
+    by_return = sorted(
+        (returns[operation], number) for number, operation in enumerate(order) if returns[operation] != NO_TIME
+    )
     call, return_ = array("i"), array("i", [NEVER]) * len(order)
-    position = done = 0
-    for each in order:
+    position = returned = 0
+    for operation in order:
         meter.tick()
-        while done < len(by_return) and by_return[done][0] < calls[each]:
-            return_[by_return[done][1]] = position
+        while returned < len(by_return) and by_return[returned][0] < calls[operation]:
+            return_[by_return[returned][1]] = position
             position += 1
-            done += 1
+            returned += 1
         call.append(position)
         position += 1
-    for _, number in by_return[done:]:
+    for _, number in by_return[returned:]:
         return_[number] = position
         position += 1
     kind = array("B", map(columns.kind.__getitem__, order))

@@ -187,30 +187,31 @@ class Repair:
         If it did so after the target's call, the target, a compare-and-set, can hurry. Otherwise, the operations that
         overwrote the value can wait or move earlier.
         """
-        taken, called, expected = self._taken, self._plans[target].called, self.columns.a[target]
-        call = self._taken_before[called]
-        if expected in (
-            taken[call - 1].value if call else self.columns.initial,
-            *(step.value for step in taken[call:]),
-        ):
+        taken = self._taken
+        called = self._plans[target].called
+        expected = self.columns.a[target]
+        steps_at_call = self._taken_before[called]
+        value_at_call = taken[steps_at_call - 1].value if steps_at_call else self.columns.initial
+        if expected in (value_at_call, *(step.value for step in taken[steps_at_call:])):
             return None if self._plans[target].hurries else (called, 0, 0)
-        later = call
+        # Find the last steps that held the value. Every update after them must be able to wait or hurry.
+        held_until = steps_at_call
         open_since = 0
-        while later and taken[later - 1].value != expected:
-            later -= 1
-            step = taken[later]
+        while held_until and taken[held_until - 1].value != expected:
+            held_until -= 1
+            step = taken[held_until]
             plan = self._plans[step.operation]
             if self.columns.is_pure(step.operation) or plan.returns > called:
                 continue
             open_since = max(open_since, plan.called)
             if self.columns.kind[step.operation] != WRITE or plan.hurries or step.position < open_since:
                 return None
-        first = later
-        while first and taken[first - 1].value == expected:
-            first -= 1
-        if first == later or taken[first].position < open_since:
+        held_from = held_until
+        while held_from and taken[held_from - 1].value == expected:
+            held_from -= 1
+        if held_from == held_until or taken[held_from].position < open_since:
             return None
-        return taken[first].position, later, call
+        return taken[held_from].position, held_until, steps_at_call
 
     def _plan_at_random(self) -> None:
         """Rewind by a random, usually short distance, and randomize the plans of the operations open there."""

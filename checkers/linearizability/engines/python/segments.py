@@ -37,13 +37,13 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
     begin = _beginning(columns, events, max(0, stuck - width), max(0, stuck - width // 2))
     end = min(len(events), stuck + 1 + width // 2)
     positions = {event: number - begin + 1 for number, event in enumerate(events[begin:end], begin)}
-    open_then: dict[int, None] = {}
+    open_at_begin: dict[int, None] = {}
     for event in events[:begin]:
         if event >= 0:
-            open_then[event] = None
+            open_at_begin[event] = None
         else:
-            del open_then[~event]
-    before = [each for each in open_then if _changes(columns, each)]
+            del open_at_begin[~event]
+    before = [each for each in open_at_begin if _changes(columns, each)]
     inside = [each for each in events[begin:end] if each >= 0 and (~each in positions or _changes(columns, each))]
     numbers = before + inside
     calls = array("i", [0] * len(before) + [positions[each] for each in inside])
@@ -53,8 +53,10 @@ def segment(columns: RegisterColumns, events: Sequence[int], stuck: int, width: 
     if begin == 0:
         starts = {columns.initial}
     else:
-        sought = {value for value, each in zip(a, kind, strict=True) if each != WRITE and 0 <= value < columns.values}
-        starts = sought | {columns.values}
+        tested_values = {
+            value for value, each in zip(a, kind, strict=True) if each != WRITE and 0 <= value < columns.values
+        }
+        starts = tested_values | {columns.values}
     part = RegisterColumns(Times(calls, returns), kind, a, b, columns.values + 1, columns.initial)
     return Segment(part, begin, numbers, sorted(starts))
 
@@ -64,11 +66,11 @@ def _changes(columns: RegisterColumns, operation: int) -> bool:
 
 
 def _beginning(columns: RegisterColumns, events: Sequence[int], first: int, last: int) -> int:
-    best, count, fewest = first, 0, NEVER
+    best, open_updates, fewest = first, 0, NEVER
     for position, event in enumerate(events[: last + 1]):
-        if position >= first and count <= fewest:
-            best, fewest = position, count
+        if position >= first and open_updates <= fewest:
+            best, fewest = position, open_updates
         operation = max(event, ~event)
         if _changes(columns, operation) and columns.times.return_[operation] != NEVER:
-            count += 1 if event >= 0 else -1
+            open_updates += 1 if event >= 0 else -1
     return best

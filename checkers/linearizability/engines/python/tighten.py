@@ -30,29 +30,31 @@ def tightened(columns: RegisterColumns, meter: Meter) -> tuple[list[int], list[i
 
 def _observed(columns: RegisterColumns) -> list[int]:
     """Return all operations except the unobserved pending ones."""
-    last_found: dict[int, int] = {}
+    last_observed: dict[int, int] = {}
     last_differs = -1
     writers: dict[int, list[int]] = {}
-    left_out = set()
+    omitted = set()
     for operation, (kind, end) in enumerate(zip(columns.kind, columns.times.return_, strict=True)):
         if end == NEVER:
-            left_out.add(operation)
+            omitted.add(operation)
             if kind in (WRITE, CAS):
                 writers.setdefault(columns.b[operation], []).append(operation)
         elif kind in (READ, CAS):
-            last_found[columns.a[operation]] = max(end, last_found.get(columns.a[operation], -1))
+            last_observed[columns.a[operation]] = max(end, last_observed.get(columns.a[operation], -1))
         elif kind == DIFFERS:
             last_differs = max(end, last_differs)
     work = list(writers)
     while work:
         value = work.pop()
         for operation in writers.get(value, ()):
-            if operation in left_out and columns.times.call[operation] <= max(last_found.get(value, -1), last_differs):
-                left_out.discard(operation)
+            if operation in omitted and columns.times.call[operation] <= max(
+                last_observed.get(value, -1), last_differs
+            ):
+                omitted.discard(operation)
                 if columns.kind[operation] == CAS:
-                    last_found[columns.a[operation]] = NEVER
+                    last_observed[columns.a[operation]] = NEVER
                     work.append(columns.a[operation])
-    return [operation for operation in range(len(columns.kind)) if operation not in left_out]
+    return [operation for operation in range(len(columns.kind)) if operation not in omitted]
 
 
 def _sources(columns: RegisterColumns, operations: list[int]) -> dict[int, int]:

@@ -125,21 +125,21 @@ class _Blocks:
         if zones is None:
             return None
         order: list[int] = []
-        later: list[int] = []
+        deferred: list[int] = []
         covered = -2  # The end of the latest forward block.
-        for start, _, first, number, last, value in sorted(zones):
+        for start, _, first, root, last, value in sorted(zones):
             self.meter.tick()
             if start > covered or (start == covered and first < last):
-                order += later
-                later.clear()
+                order += deferred
+                deferred.clear()
                 if first < last:
                     covered = last
-                self._emit(value, number, taker, order)
+                self._emit(value, root, taker, order)
             elif first < covered:
                 return None
             else:
-                self._emit(value, number, taker, later)
-        return order + later
+                self._emit(value, root, taker, deferred)
+        return order + deferred
 
     def _zones(self, happened: list[bool], taker: list[int]) -> list[Zone] | None:
         """Return the zone of each block, or None if a block is internally inconsistent."""
@@ -147,46 +147,45 @@ class _Blocks:
         call, return_ = columns.times.call, columns.times.return_
         zones: list[Zone] = []
         chained = 0
-        roots = (each for each, kind in enumerate(columns.kind) if kind == WRITE and happened[each])
+        roots = (read for read, kind in enumerate(columns.kind) if kind == WRITE and happened[read])
         for root in (_NOBODY, *roots):
             value = columns.initial if root < 0 else columns.b[root]
             first, last = (-1, -1) if root < 0 else (return_[root], call[root])
-            after = root
             while True:
                 self.meter.tick()
-                before, each = last, reader[value]
-                while each >= 0:
-                    end = return_[each]
-                    if end < before:
+                block_last_call, read = last, reader[value]
+                while read >= 0:
+                    end = return_[read]
+                    if end < block_last_call:
                         return None
                     if end < first:
                         first = end
-                    if call[each] > last:
-                        last = call[each]
-                    each = next_reader[each]
-                after = taker[value]
-                if after < 0:
+                    if call[read] > last:
+                        last = call[read]
+                    read = next_reader[read]
+                cas = taker[value]
+                if cas < 0:
                     break
-                if return_[after] < last:
+                if return_[cas] < last:
                     return None
-                first, last = min(first, return_[after]), max(last, call[after])
-                value = columns.b[after]
+                first, last = min(first, return_[cas]), max(last, call[cas])
+                value = columns.b[cas]
                 chained += 1
             if last >= 0:
                 first_value = columns.initial if root < 0 else columns.b[root]
                 zones.append((min(first, last), first < last, first, root, last, first_value))
         # Any compare-and-sets outside the chains form a cycle, in which each needs another's value.
-        return zones if chained == sum(each >= 0 for each in taker) else None
+        return zones if chained == sum(cas >= 0 for cas in taker) else None
 
     def _emit(self, value: int, writer: int, taker: list[int], order: list[int]) -> None:
         """Append the block that starts with this value to `order`."""
         while True:
             if writer >= 0:
                 order.append(writer)
-            each = self.reader[value]
-            while each >= 0:
-                order.append(each)
-                each = self.next_reader[each]
+            read = self.reader[value]
+            while read >= 0:
+                order.append(read)
+                read = self.next_reader[read]
             writer = taker[value]
             if writer < 0:
                 return
@@ -199,40 +198,55 @@ def _with_differing(columns: RegisterColumns, order: list[int]) -> list[int]:
     Raise InapplicableError if one does not fit, because a different order might admit it.
     """
     call, return_ = columns.times.call, columns.times.return_
-    held_from, held_until = {columns.initial: 0}, {}
-    value = columns.initial
-    for index, operation in enumerate(order):
-        if columns.kind[operation] in (WRITE, CAS):
-            held_until[value] = index
-            value = columns.b[operation]
-            held_from[value] = index + 1
-    held_until[value] = len(order)
-    returned = sorted((return_[operation], index + 1) for index, operation in enumerate(order))
-    differing = [
-        operation for operation, kind in enumerate(columns.kind) if kind == DIFFERS and return_[operation] != NEVER
-    ]
-    by_return = sorted(differing, key=return_.__getitem__)
-    slot_of: dict[int, int] = {}
-    earliest = passed = passed_differing = 0
-    for operation in differing:
-        while passed < len(returned) and returned[passed][0] < call[operation]:
-            earliest = max(earliest, returned[passed][1])
-            passed += 1
-        while return_[by_return[passed_differing]] < call[operation]:
-            earliest = max(earliest, slot_of[by_return[passed_differing]])
-            passed_differing += 1
-        excluded = columns.a[operation]
-        held = excluded in held_from and held_from[excluded] <= earliest <= held_until[excluded]
-        slot_of[operation] = held_until[excluded] + 1 if held else earliest
-        if slot_of[operation] > len(order):
-            raise InapplicableError
-    merged = list(_merged(order, sorted(differing, key=slot_of.__getitem__), slot_of))
+    slot_of = _earliest_slots(columns, order)
+    merged = list(_merged(order, sorted(slot_of, key=slot_of.__getitem__), slot_of))
     latest_call = -1
     for operation in merged:
         if return_[operation] < latest_call:
             raise InapplicableError
         latest_call = max(latest_call, call[operation])
     return merged
+
+
+def _earliest_slots(columns: RegisterColumns, order: list[int]) -> dict[int, int]:
+    """Map each rejected compare-and-set to the first index after its predecessors that has a different value."""
+    call, return_ = columns.times.call, columns.times.return_
+    held_from, held_until = _value_spans(columns, order)
+    returned = sorted((return_[operation], index + 1) for index, operation in enumerate(order))
+    rejected = [
+        operation for operation, kind in enumerate(columns.kind) if kind == DIFFERS and return_[operation] != NEVER
+    ]
+    by_return = sorted(rejected, key=return_.__getitem__)
+
+    slot_of: dict[int, int] = {}
+    earliest = passed = passed_rejected = 0
+    for operation in rejected:
+        while passed < len(returned) and returned[passed][0] < call[operation]:
+            earliest = max(earliest, returned[passed][1])
+            passed += 1
+        while return_[by_return[passed_rejected]] < call[operation]:
+            earliest = max(earliest, slot_of[by_return[passed_rejected]])
+            passed_rejected += 1
+        excluded = columns.a[operation]
+        is_held = excluded in held_from and held_from[excluded] <= earliest <= held_until[excluded]
+        slot_of[operation] = held_until[excluded] + 1 if is_held else earliest
+        if slot_of[operation] > len(order):
+            raise InapplicableError
+    return slot_of
+
+
+def _value_spans(columns: RegisterColumns, order: list[int]) -> tuple[dict[int, int], dict[int, int]]:
+    """Return the first and the last index of the order at which an inserted operation would see each value."""
+    value = columns.initial
+    held_from = {value: 0}
+    held_until: dict[int, int] = {}
+    for index, operation in enumerate(order):
+        if columns.kind[operation] in (WRITE, CAS):
+            held_until[value] = index
+            value = columns.b[operation]
+            held_from[value] = index + 1
+    held_until[value] = len(order)
+    return held_from, held_until
 
 
 def _merged(order: list[int], extra: list[int], slot_of: dict[int, int]) -> Iterator[int]:

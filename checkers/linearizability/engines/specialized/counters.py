@@ -30,10 +30,10 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     Raise InapplicableError if the steps differ or are 0, if a step returns the new value, or if the counter is set.
     """
     initial = cast("int", model.initial)
-    parted = reads_and_steps(operations)
-    if isinstance(parted, Conflict):
-        return parted
-    reads, steps = parted
+    split = reads_and_steps(operations)
+    if isinstance(split, Conflict):
+        return split
+    reads, steps = split
     changes = {change(each) for each in steps}
     if len(changes) > 1 or 0 in changes:
         conflict = _out_of_bounds(initial, reads, steps)
@@ -43,11 +43,11 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     step = changes.pop() if changes else 1
     groups: dict[int, list[Operation]] = {}
     for read in reads:
-        number, rest = divmod(cast("int", read.output) - initial, step)
-        if rest or number < 0:
+        step_count, remainder = divmod(cast("int", read.output) - initial, step)
+        if remainder or step_count < 0:
             return Conflict("value out of bounds", (read,))
-        groups.setdefault(number, []).append(read)
-    return _fill(steps, [(number, by_call(groups[number])) for number in sorted(groups)])
+        groups.setdefault(step_count, []).append(read)
+    return _fill(steps, [(step_count, by_call(groups[step_count])) for step_count in sorted(groups)])
 
 
 def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], list[Operation]] | Conflict:
@@ -112,17 +112,18 @@ def windows_of(steps: Sequence[Operation], groups: Sequence[Sequence[Operation]]
 
 def _out_of_bounds(initial: int, reads: Sequence[Operation], steps: Sequence[Operation]) -> Conflict | None:
     """Find a read outside the bounds set by the steps that must, and that may, have taken effect before it."""
-    sizes = [(change(each), each) for each in steps]
-    called = sorted((each.call, size) for size, each in sizes)
-    returned = sorted((each.return_, size) for size, each in sizes if each.return_ is not None)
+    sizes = [(change(step), step) for step in steps]
+    called = sorted((step.call, size) for size, step in sizes)
+    returned = sorted((step.return_, size) for size, step in sizes if step.return_ is not None)
     calls, ends = [call for call, _ in called], [end for end, _ in returned]
-    most = [0, *accumulate(max(size, 0) for _, size in called)]
-    least = [0, *accumulate(min(size, 0) for _, size in called)]
-    done_up = [0, *accumulate(max(size, 0) for _, size in returned)]
-    done_down = [0, *accumulate(min(size, 0) for _, size in returned)]
+    called_up = [0, *accumulate(max(size, 0) for _, size in called)]
+    called_down = [0, *accumulate(min(size, 0) for _, size in called)]
+    returned_up = [0, *accumulate(max(size, 0) for _, size in returned)]
+    returned_down = [0, *accumulate(min(size, 0) for _, size in returned)]
     for read in reads:
-        before, may = bisect_left(ends, read.call), bisect_right(calls, end_of(read))
-        low, high = initial + done_up[before] + least[may], initial + most[may] + done_down[before]
+        certain, possible = bisect_left(ends, read.call), bisect_right(calls, end_of(read))
+        low = initial + returned_up[certain] + called_down[possible]
+        high = initial + called_up[possible] + returned_down[certain]
         if not low <= cast("int", read.output) <= high:
             return Conflict("value out of bounds", (read,))
     return None

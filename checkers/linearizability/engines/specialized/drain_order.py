@@ -42,14 +42,14 @@ def drains(turns: Turns, items: list[Item], empties: Sequence[Operation]) -> lis
     if not turns:
         return []
 
-    def place(item: Item) -> int:
+    def rank(item: Item) -> int:
         turn = None if item.dequeue is None else turns.get(item.dequeue.index)
         return 0 if turn is None else turn.place
 
-    items.sort(key=place)
+    items.sort(key=rank)
     by_drain: dict[int, Drain] = {}
     for item in items:
-        if item.dequeue is not None and place(item):
+        if item.dequeue is not None and rank(item):
             by_drain.setdefault(turns[item.dequeue.index].drain, Drain([])).items.append(item)
     for number, empty in enumerate(empties):
         if empty.index in turns:

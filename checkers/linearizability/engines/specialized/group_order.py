@@ -75,18 +75,18 @@ def arrange(blocks: Iterable[Block]) -> tuple[Operation, ...] | Exclusion:
     Gibbons & Korach, "Testing shared memories" (SIAM J. Comput. 1997), section 4.
     """
     order: list[Operation] = []
-    later: list[Block] = []
+    deferred: list[Block] = []
     forward: Block | None = None
     for block in sorted(blocks, key=lambda block: (min(block.first, block.last), block.first)):
         if forward is None or min(block.first, block.last) >= forward.last:
-            for each in later:
-                order += each.operations
-            later.clear()
+            for backward in deferred:
+                order += backward.operations
+            deferred.clear()
             if block.first < block.last:
                 forward = block
             order += block.operations
         elif block.first < block.last or block.first < forward.last:
             return Exclusion(forward, block)
         else:
-            later.append(block)
-    return (*order, *(operation for each in later for operation in each.operations))
+            deferred.append(block)
+    return (*order, *(operation for backward in deferred for operation in backward.operations))

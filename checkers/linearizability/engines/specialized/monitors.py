@@ -1,17 +1,17 @@
 """The O(n log n) monitors for stacks, priority queues and queues with unique values.
 
 Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring" (arXiv 2410.04581). A value is certainly
-present from the first return of one of its operations until the last call of one: its *critical interval*. A moment is
+present from the first return of one of its operations until the last call of one: its *critical interval*. An instant is
 *free* if it is in no critical interval of another value.
 
-* An empty response needs a free moment.
-* A value can be at the bottom of a stack if each of its operations has a free moment.
-* The value of the lowest priority needs a free moment for its pop and for each peek.
+* An empty response needs a free instant.
+* A value can be at the bottom of a stack if each of its operations has a free instant.
+* The value of the lowest priority needs a free instant for its pop and for each peek.
 * A value can be first in a queue if no other value must arrive before it, or be seen at the front before it leaves.
 
 Removing such a value does not change the verdict, and the history is linearizable exactly if all can be removed. To get
-a linearization too, each value takes the free moments nearest to its critical interval. So its lifetime never spans a
-moment that an earlier removed value has taken.
+a linearization too, each value takes the free instants nearest to its critical interval. So its lifetime never spans a
+instant that an earlier removed value has taken.
 """
 
 from bisect import bisect_left
@@ -61,8 +61,10 @@ def stack(part: Part) -> list[Operation] | Part:
     if violation := timeline.place_empties():
         return violation
     lives, coverage = timeline.lives, timeline.coverage
-    # During a value's own critical interval, a moment is free for its peeks if only one interval covers it.
-    own = Coverage(timeline.end + 1, (each.critical for each in lives), 1) if any(it.peeks for it in lives) else None
+    # During a value's own critical interval, an instant is free for its peeks if only one interval covers it.
+    has_peeks = any(life.peeks for life in lives)
+    peek_coverage = Coverage(timeline.end + 1, (life.critical for life in lives), tolerated=1) if has_peeks else None
+    # For each remaining value, the windows in which no free instant is known yet.
     unmet = {number: life.windows if life.pushed_by < life.stays_until else [] for number, life in enumerate(lives)}
 
     def can_be_bottom(number: int) -> bool:
@@ -71,10 +73,10 @@ def stack(part: Part) -> list[Operation] | Part:
             first, last = windows[-1]
             if coverage.free.find(1, first, last + 1) < 0:
                 inside = range(max(first, critical.start), min(last + 1, critical.stop))
-                if own is None or own.free.find(1, inside.start, inside.stop) < 0:
+                if peek_coverage is None or peek_coverage.free.find(1, inside.start, inside.stop) < 0:
                     coverage.wait(range(first, last + 1), number)
-                    if own is not None:
-                        own.wait(inside, number)
+                    if peek_coverage is not None:
+                        peek_coverage.wait(inside, number)
                     return False
             windows.pop()
         return True
@@ -90,7 +92,7 @@ def stack(part: Part) -> list[Operation] | Part:
             timeline.place(life, life.stays_until, [life.stays_until] * len(life.peeks), life.stays_until)
             continue
         candidates += coverage.remove(life.critical)
-        candidates += own.remove(life.critical) if own else ()
+        candidates += peek_coverage.remove(life.critical) if peek_coverage else ()
         timeline.place(life, coverage.free.rfind(1, 0, life.pushed_by + 1), *timeline.free_moments(life))
     return _deadlock({lives[number]: windows[-1] for number, windows in unmet.items()}) if unmet else timeline.order()
 
@@ -104,7 +106,8 @@ def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first:
     def priority_of(life: _Life) -> Any:
         return priority(life.element.push.input)
 
-    lives, removed = sorted(timeline.lives, key=priority_of, reverse=least_first), 0
+    lives = sorted(timeline.lives, key=priority_of, reverse=least_first)
+    removed = 0
     for _, group in groupby(lives, priority_of):
         equals = [*group]
         removed += len(equals)
@@ -127,7 +130,7 @@ def queue(part: Part) -> list[Operation] | Part:
     seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
     by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
     by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
-    by_sight = sorted(timeline.lives, key=lambda life: -seen_by[life])
+    by_front_deadline = sorted(timeline.lives, key=lambda life: -seen_by[life])
     arrived: list[tuple[int, int, _Life]] = []
     order = []
 
@@ -140,7 +143,8 @@ def queue(part: Part) -> list[Operation] | Part:
         return urgent
 
     while remaining:
-        (arriving, *_), (front, *second) = most_urgent(by_arrival), most_urgent(by_sight)
+        arriving, *_ = most_urgent(by_arrival)
+        front, *second = most_urgent(by_front_deadline)
         while by_call and by_call[-1].pushed_from <= arriving.pushed_by:
             life = by_call.pop()
             heappush(arrived, (life.stays_until, len(by_call), life))
@@ -148,7 +152,7 @@ def queue(part: Part) -> list[Operation] | Part:
             heappop(arrived)
         if leaving.stays_until <= seen_by[front]:
             order.append(leaving)
-        elif front.pushed_from <= arriving.pushed_by and all(front.stays_until <= seen_by[it] for it in second):
+        elif front.pushed_from <= arriving.pushed_by and all(front.stays_until <= seen_by[other] for other in second):
             order.append(front)
         else:
             return _part(dict.fromkeys((arriving, front, *second)))
@@ -158,11 +162,14 @@ def queue(part: Part) -> list[Operation] | Part:
 
 
 _Window: TypeAlias = tuple[int, int]
-"""The first and the last moment at which an operation can take effect."""
+"""The first and the last instant at which an operation can take effect."""
 
 
 class _Life(Struct, eq=False, gc=False):
-    """The lifetime of one value, in moments. A value that is never popped stays until the end."""
+    """The lifetime of one value, in instants. A value that is never popped stays until the end.
+
+    Its push takes effect between `pushed_from` and `pushed_by`, and its pop between `stays_until` and `popped_by`.
+    """
 
     element: Element
     pushed_from: int
@@ -181,15 +188,15 @@ class _Life(Struct, eq=False, gc=False):
 
 
 class _Timeline:
-    """Numbers the moments of a history, and collects the moment at which each operation takes effect.
+    """Numbers the instants of a history, and collects the instant at which each operation takes effect.
 
-    A new moment begins at each call that follows a return. So two operations share a moment exactly if they overlap.
+    A new instant begins at each call that follows a return. So two operations share an instant exactly if they overlap.
     """
 
     def __init__(self, part: Part) -> None:
         operations = part.operations
         calls = sorted(each.call for each in operations)
-        self._limits: list[int] = []  # for each moment, the first return in it
+        self._limits: list[int] = []  # for each instant, the first return in it
         called = 0
         for position in sorted(each.return_ for each in operations if each.return_ is not None):
             if called < len(calls) and calls[called] <= position:
@@ -199,7 +206,7 @@ class _Timeline:
         self.lives = [*map(self._life, part.elements)]
         self.coverage = Coverage(self.end + 1, (each.critical for each in self.lives))
         self._empties = part.empties
-        self._placed: list[tuple[int, int, Operation]] = []
+        self._placed: list[tuple[int, int, Operation]] = []  # (instant, rank within it, operation)
 
     def window(self, operation: Operation) -> _Window:
         first = bisect_left(self._limits, operation.call)
@@ -208,30 +215,33 @@ class _Timeline:
         return first, bisect_left(self._limits, operation.return_ + 1, first) - 1
 
     def place_empties(self) -> Part | None:
-        """Place the empty responses, or return the first that has no free moment, with the values that block it."""
+        """Place the empty responses, or return the first that has no free instant, with the values that block it."""
         for empty in self._empties:
             first, last = self.window(empty)
-            moment = self.coverage.free.find(1, first, last + 1)
-            if moment < 0:
+            instant = self.coverage.free.find(1, first, last + 1)
+            if instant < 0:
                 return _part(_Blockers(self.lives).of((first, last)), empty)
-            self._placed.append((moment, 0, empty))
+            self._placed.append((instant, 0, empty))
         return None
 
     def free_moments(self, life: _Life) -> tuple[list[int], int]:
-        """Return the latest free moment for each peek, and the earliest one for the pop."""
+        """Return the latest free instant for each peek, and the earliest one for the pop."""
         pop = self.coverage.free.find(1, life.stays_until)
         return [self.coverage.free.rfind(1, 0, min(last, pop) + 1) for _, last in life.peeks], pop
 
     def place(self, life: _Life, push: int, peeks: Sequence[int], pop: int) -> None:
-        """Place a value above all earlier ones. Within a moment, values leave from the top, and then others arrive."""
+        """Place a value above all earlier ones. Within an instant, values leave from the top, and then others arrive."""
         height = len(self._placed) + 1
-        for operation, moment in zip(life.element.operations, (push, *peeks, pop), strict=False):
-            turn = -height if moment == pop else height if moment == push else 0
-            self._placed.append((moment, turn, operation))
+        for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
+            if instant == pop:
+                turn = -height
+            else:
+                turn = height if instant == push else 0
+            self._placed.append((instant, turn, operation))
 
     def place_in_line(self, lives: Sequence[_Life]) -> None:
         """Place a queue's values as early as possible, each in the first possible period between empty responses."""
-        empty = sorted({moment for moment, _, _ in self._placed})
+        empty = sorted({instant for instant, _, _ in self._placed})
         periods = {life: bisect_left(empty, life.stays_until) for life in lives}
         push = pop = 0
         for life in sorted(lives, key=periods.__getitem__):
@@ -239,14 +249,14 @@ class _Timeline:
             push = max(push, life.pushed_from, start)
             peeks = [max(push, pop, first) for first, _ in life.peeks]
             pop = max(push, pop, life.stays_until)
-            for operation, moment in zip(life.element.operations, (push, *peeks, pop), strict=False):
-                self._placed.append((moment, 1 if moment == start else -1, operation))
+            for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
+                self._placed.append((instant, 1 if instant == start else -1, operation))
 
     def order(self) -> list[Operation]:
-        """Return the linearization. Only timed-out pops can be in the final moment, and they are omitted."""
+        """Return the linearization. Only timed-out pops can be in the final instant, and they are omitted."""
         self._placed.sort(key=itemgetter(1))
         self._placed.sort(key=itemgetter(0))
-        return [operation for moment, _, operation in self._placed if moment < self.end]
+        return [operation for instant, _, operation in self._placed if instant < self.end]
 
     def _life(self, element: Element) -> _Life:
         pushed_from, pushed_by = self.window(element.push)
@@ -269,13 +279,13 @@ class _Blockers:
         self._longest = [*accumulate(self._lives, longest_two, initial=list[_Life]())]
 
     def of(self, window: _Window, owner: _Life | None = None) -> Iterator[_Life]:
-        moment, last = window
-        while moment <= last:
-            pushed = bisect_left(self._lives, moment, key=lambda each: each.pushed_by)
+        instant, last = window
+        while instant <= last:
+            pushed = bisect_left(self._lives, instant, key=lambda each: each.pushed_by)
             blocker = next(each for each in self._longest[pushed] if each is not owner)
-            assert blocker.stays_until > moment, "the window has no free moment"
+            assert blocker.stays_until > instant, "the window has no free instant"
             yield blocker
-            moment = blocker.stays_until
+            instant = blocker.stays_until
 
 
 def _deadlock(blocked: dict[_Life, _Window]) -> Part:

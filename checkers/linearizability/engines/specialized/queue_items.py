@@ -76,35 +76,37 @@ def assign(
     """
     calls = sorted(each.call for each in pending)
     received = [item for item in items if item.dequeue is not None]
-    stuck = sorted((item for item in items if item.dequeue is None), key=lambda item: item.came)[: len(calls) + 1]
+    unreceived = sorted((item for item in items if item.dequeue is None), key=lambda item: item.came)[: len(calls) + 1]
     overtaken = sorted((item.enqueue.call, item.left) for item in received) if in_order else []
     enqueued = [call for call, _ in overtaken]
-    soonest = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
-    deadlines = [soonest[bisect_right(enqueued, item.came)] for item in stuck]
+    earliest_dequeue = [*accumulate((left for _, left in reversed(overtaken)), min, initial=inf)][::-1]
+    deadlines = [earliest_dequeue[bisect_right(enqueued, item.came)] for item in unreceived]
     occupied = Occupied(received)
-    chosen = [gap for gap in (_gap(empty, occupied, stuck, deadlines, calls) for empty in empties) if gap is not None]
+    chosen = [
+        gap for gap in (_gap(empty, occupied, unreceived, deadlines, calls) for empty in empties) if gap is not None
+    ]
     for gap in sorted(chosen, reverse=True):
-        for i, item in enumerate(stuck):
+        for i, item in enumerate(unreceived):
             if item.came <= gap:
                 deadlines[i] = min(deadlines[i], gap)
-    by_deadline = sorted((i for i in range(len(stuck)) if deadlines[i] < inf), key=deadlines.__getitem__)
+    by_deadline = sorted((i for i in range(len(unreceived)) if deadlines[i] < inf), key=deadlines.__getitem__)
     for i, dequeue in zip(by_deadline, sorted(pending, key=lambda each: each.call), strict=False):
-        stuck[i].dequeue = dequeue
+        unreceived[i].dequeue = dequeue
 
 
 def _gap(
-    empty: Operation, occupied: Occupied, stuck: Sequence[Item], deadlines: Sequence[float], calls: Sequence[int]
+    empty: Operation, occupied: Occupied, unreceived: Sequence[Item], deadlines: Sequence[float], calls: Sequence[int]
 ) -> float | None:
     """Return the first feasible gap for an empty response, or None. `calls` are the calls of the pending dequeues."""
     end = end_of(empty)
     inside = calls[bisect_right(calls, empty.call) : bisect_right(calls, end)]
     for gap in sorted({empty.call, *occupied.ends(empty.call, end), *inside}):
         if gap < end and occupied.first_free(gap) == gap:
-            gone = sorted(
+            due = sorted(
                 min(deadline, gap) if item.came <= gap else deadline
-                for item, deadline in zip(stuck, deadlines, strict=True)
+                for item, deadline in zip(unreceived, deadlines, strict=True)
                 if deadline < inf or item.came <= gap
             )
-            if len(gone) <= len(calls) and all(call <= by for call, by in zip(calls, gone, strict=False)):
+            if len(due) <= len(calls) and all(call <= limit for call, limit in zip(calls, due, strict=False)):
                 return gap
     return None

@@ -169,27 +169,28 @@ def _queued(items: Sequence[Item], borders: Sequence[float]) -> Iterator[Item]:
     items, which `_overtaking` has ruled out.
     """
     indices = range(len(items))
-    came, left = [item.came for item in items], [item.left for item in items]
-    to_come = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
-    to_leave = sorted(indices, key=lambda i: items[i].leaves, reverse=True)
-    by_came, by_left = (sorted(indices, key=key.__getitem__, reverse=True) for key in (came, left))
+    enqueued_by, dequeued_by = [item.came for item in items], [item.left for item in items]
+    enqueue_blocked = sorted(indices, key=lambda i: items[i].enqueue.call, reverse=True)
+    dequeue_blocked = sorted(indices, key=lambda i: items[i].leaves, reverse=True)
+    by_enqueue, by_dequeue = (sorted(indices, key=key.__getitem__, reverse=True) for key in (enqueued_by, dequeued_by))
     votes, taken = bytearray(len(items)), bytearray(len(items))
     ready: list[tuple[int, int]] = []
 
     def vote(i: int) -> None:
+        """Record that the item's enqueue, or its dequeue, is no longer blocked. It is ready after both."""
         votes[i] += 1
         if votes[i] == 2:
-            heappush(ready, (bisect_left(borders, came[i]), i))
+            heappush(ready, (bisect_left(borders, enqueued_by[i]), i))
 
     for _ in indices:
-        while taken[by_came[-1]]:
-            by_came.pop()
-        while taken[by_left[-1]]:
-            by_left.pop()
-        while to_come and items[to_come[-1]].enqueue.call <= came[by_came[-1]]:
-            vote(to_come.pop())
-        while to_leave and items[to_leave[-1]].leaves <= left[by_left[-1]]:
-            vote(to_leave.pop())
+        while taken[by_enqueue[-1]]:
+            by_enqueue.pop()
+        while taken[by_dequeue[-1]]:
+            by_dequeue.pop()
+        while enqueue_blocked and items[enqueue_blocked[-1]].enqueue.call <= enqueued_by[by_enqueue[-1]]:
+            vote(enqueue_blocked.pop())
+        while dequeue_blocked and items[dequeue_blocked[-1]].leaves <= dequeued_by[by_dequeue[-1]]:
+            vote(dequeue_blocked.pop())
         _, i = heappop(ready)
         taken[i] = 1
         yield items[i]

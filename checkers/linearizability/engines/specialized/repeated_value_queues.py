@@ -172,43 +172,47 @@ class _Search:
 
     def _moves(self, state: _Place) -> Iterator[tuple[_Place | None, _Done]]:
         """Yield each successor state with the operations that it linearizes. A state of None means success."""
-        come, leave = self._enqueues, self._dequeues
-        enqueues, latest = come.next(state.enqueues)
-        dequeues, soonest = leave.next(state.dequeues)
-        for empties, since, empty_points in self._gaps(state, latest):
+        producer, consumer = self._enqueues, self._dequeues
+        enqueues, enqueue_deadline = producer.next(state.enqueues)
+        dequeues, dequeue_deadline = consumer.next(state.dequeues)
+        for empties, since, empty_points in self._gaps(state, enqueue_deadline):
             if empties == len(self._empties):
-                if soonest == inf:
+                if dequeue_deadline == inf:
                     yield None, (*empty_points, *self._rest(state.enqueues, since))
-                until = soonest
+                until = dequeue_deadline
             else:  # The next empty response's return is a deadline too.
-                until = min(soonest, end_of(self._empties[empties]))
+                until = min(dequeue_deadline, end_of(self._empties[empties]))
             for enqueue in enqueues:
-                value, came = come.values[enqueue], max(since, come.calls[enqueue])
+                value, enqueued_at = producer.values[enqueue], max(since, producer.calls[enqueue])
                 for dequeue in dequeues:
-                    left = max(state.left, came, leave.calls[dequeue])
-                    if leave.values[dequeue] in (value, ANYTHING) and came < latest and left < until:
+                    dequeued_at = max(state.left, enqueued_at, consumer.calls[dequeue])
+                    if (
+                        consumer.values[dequeue] in (value, ANYTHING)
+                        and enqueued_at < enqueue_deadline
+                        and dequeued_at < until
+                    ):
                         used = state.enqueues.and_(enqueue), state.dequeues.and_(dequeue)
-                        pair = (came, come.operations[enqueue]), (left, leave.operations[dequeue])
-                        yield _Place(*used, empties, came, left), (*empty_points, *pair)
+                        pair = (enqueued_at, producer.operations[enqueue]), (dequeued_at, consumer.operations[dequeue])
+                        yield _Place(*used, empties, enqueued_at, dequeued_at), (*empty_points, *pair)
 
-    def _gaps(self, state: _Place, latest: float) -> Iterator[tuple[int, int, _Done]]:
+    def _gaps(self, state: _Place, enqueue_deadline: float) -> Iterator[tuple[int, int, _Done]]:
         """Yield each choice of empty responses before the next pair: (total used, earliest enqueue, their points).
 
         They are used in return order, because taking the one with the earlier return first never hurts.
         """
         yield state.empties, state.came, ()
-        came, points = state.came, list[tuple[int, Operation]]()
+        enqueued_at, points = state.came, list[tuple[int, Operation]]()
         for number in range(state.empties, len(self._empties)):
             empty = self._empties[number]
             point = max(empty.call, state.left)
-            if not point < min(end_of(empty), latest) or not self._dequeues.is_next(empty, state.dequeues):
+            if not point < min(end_of(empty), enqueue_deadline) or not self._dequeues.is_next(empty, state.dequeues):
                 return
-            came = max(came, point)
+            enqueued_at = max(enqueued_at, point)
             points.append((point, empty))
-            yield number + 1, came, tuple(points)
+            yield number + 1, enqueued_at, tuple(points)
 
-    def _rest(self, used: Used, came: int) -> _Done:
+    def _rest(self, used: Used, enqueued_at: int) -> _Done:
         """Linearize the remaining completed enqueues, whose values are never dequeued."""
         side = self._enqueues
         unused = [i for i in range(used.first, len(side.calls)) if i not in used]
-        return tuple((max(came, side.calls[i]), side.operations[i]) for i in unused if side.ends[i] < inf)
+        return tuple((max(enqueued_at, side.calls[i]), side.operations[i]) for i in unused if side.ends[i] < inf)

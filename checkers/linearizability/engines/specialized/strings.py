@@ -41,7 +41,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             if written in writers:
                 raise InapplicableError("a string is written twice")
             writers[written] = operation
-    cut, first = cutter(writers)
+    split, first_text = cutter(writers)
     finders: dict[str, list[Operation]] = {}
     for operation in operations:
         if operation.return_ is not None and (operation.f == "get" or _answers(operation)):
@@ -50,11 +50,11 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             finders.setdefault(operation.output, []).append(operation)
     by_put: dict[str, list[str]] = {}
     for output in finders:
-        begin = first(output) if output else ""
-        if begin is None:
+        head = first_text(output) if output else ""
+        if head is None:
             return Conflict("value nobody wrote", (finders[output][0],))
-        by_put.setdefault(begin if begin and writers[begin].f == "put" else "", []).append(output)
-    return _arranged(writers, finders, by_put, cut)
+        by_put.setdefault(head if head and writers[head].f == "put" else "", []).append(output)
+    return _arranged(writers, finders, by_put, split)
 
 
 def _answers(operation: Operation) -> bool:

@@ -69,7 +69,8 @@ def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
         raise InapplicableError("nil is pushed" if None in elements else "a value is pushed twice")
     empties = []
     peeks: dict[Hashable, list[Operation]] = {}
-    for operation in by_call(each for each in operations if each.f not in _PUSHES and each.return_ is not None):
+    pops_and_peeks = by_call(each for each in operations if each.f not in _PUSHES and each.return_ is not None)
+    for operation in pops_and_peeks:
         value = canonical(operation.output)
         element = elements.get(value)
         if value is None:
@@ -132,7 +133,9 @@ class _Search:
     def _check(self, part: Part, deadlines: _Deadlines) -> list[Operation] | Part:
         self._work += len(part.elements) + len(part.empties)
         pops = {push: self._timeouts[deadline] for push, deadline in deadlines.items()}
-        elements = [replace(it, pop=pops[it.push.index]) if it.push.index in pops else it for it in part.elements]
+        elements = [
+            replace(item, pop=pops[item.push.index]) if item.push.index in pops else item for item in part.elements
+        ]
         return self._monitor(Part(elements, part.empties))
 
     def _fails(self, part: Part, deadlines: _Deadlines) -> bool:
@@ -140,10 +143,10 @@ class _Search:
 
     def _minimized(self, violation: Part, deadlines: _Deadlines) -> Part:
         """Return the values that the violation needs, without their assigned pops."""
-        elements = [replace(it, pop=None) if it.push.index in deadlines else it for it in violation.elements]
+        elements = [replace(item, pop=None) if item.push.index in deadlines else item for item in violation.elements]
         if len(elements) <= SMALL:
             for element in elements:
-                others = [each for each in elements if each is not element]
+                others = [other for other in elements if other is not element]
                 if self._fails(Part(others, violation.empties), deadlines):
                     elements = others
         return Part(elements, violation.empties)

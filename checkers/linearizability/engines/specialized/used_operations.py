@@ -16,5 +16,5 @@ class Used(NamedTuple):
             first, others = first + 1, others >> 1
         return Used(first, others)
 
-    def __contains__(self, place: object) -> bool:
-        return isinstance(place, int) and (place < self.first or bool(self.others >> (place - self.first) & 1))
+    def __contains__(self, index: object) -> bool:
+        return isinstance(index, int) and (index < self.first or bool(self.others >> (index - self.first) & 1))
