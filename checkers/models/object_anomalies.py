@@ -38,7 +38,7 @@ def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operati
         [_of_register(each, contents) for each in operations],
     )
     indexes = {each.index for each in explaining}
-    name = _TWO_WRITES if "compare-and-sets" in name else name
+    name = _TWO_WRITES if name == registers.CONFLICTING_CAS else name
     return name, tuple(each for each in operations if each.index in indexes)
 
 

@@ -22,6 +22,7 @@ from .values import canonical, same
 NAMES: Final = {"get": "read", "put": "write"}
 """Aliases for the register operations."""
 
+CONFLICTING_CAS: Final = "two successful compare-and-sets of one value"
 SUMMARY: Final = "a register with cas [expected, new] → whether it succeeded"
 
 
@@ -155,7 +156,7 @@ def anomaly(
     if culprit.f == "cas" and len(writers) + (observed == initial) == 1:
         rivals = [each for each in kept if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == observed for rival in rivals):
-            return "two successful compare-and-sets of one value", ()
+            return CONFLICTING_CAS, ()
     return _passed(culprit, kept, operations, others)
 
 

@@ -47,13 +47,13 @@ def adapt(model: Model, history: History) -> Adapted:
     """
     initial, _ = cast("tuple[Value, int]", model.initial)
 
-    def worded(each: Operation) -> Operation:
+    def normalize(each: Operation) -> Operation:
         if each.f == "get":
-            nothing = each.outcome == "ok" and each.output in (("", 0), (None, 0))
-            return replace(each, input=None, output=(initial, 0) if nothing else each.output)
+            is_initial = each.outcome == "ok" and each.output in (("", 0), (None, 0))
+            return replace(each, input=None, output=(initial, 0) if is_initial else each.output)
         return replace(each, output=each.error is None) if isinstance(each.output, tuple) else each
 
-    return Adapted(model, map_operations(history, worded))
+    return Adapted(model, map_operations(history, normalize))
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:

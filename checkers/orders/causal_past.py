@@ -27,9 +27,8 @@ class CausalPast:
         for position, each in enumerate(operations):
             if each.f != "read":
                 self._writers.setdefault(_version(each), []).append(position)
-                self._changes.setdefault(canonical(each.key), {}).setdefault(self._lane_of[position], []).append(
-                    position
-                )
+                by_lane = self._changes.setdefault(canonical(each.key), {})
+                by_lane.setdefault(self._lane_of[position], []).append(position)
         self.following: list[list[int]] = [[] for _ in operations]
         last = {self._lane_of[after]: before for before, after in process_order.forks}
         for position, lane in enumerate(self._lane_of):
@@ -66,7 +65,8 @@ class CausalPast:
                 position for position in self._writers.get(_version(each), ()) if not self.precedes(read, position)
             ]
             newer = [next((position for position in latest if self.precedes(old, position)), None) for old in sources]
-            newer += [max(latest, default=None)] * (each.output is None)  # Any update replaces the initial value.
+            if each.output is None:  # Any update replaces the initial value.
+                newer.append(max(latest, default=None))
             if None not in newer and newer[0] is not None:
                 yield newer[0], read
 

@@ -79,7 +79,7 @@ class _Search:
             starts.append(first)
             first += len(lane)
             self.ends.append(first)
-        self.goals = starts[:]
+        self.goals = starts[:]  # Each process must get past its last successful operation.
         for number, operation in enumerate(self.operations):
             if operation.outcome == "ok":
                 self.goals[self.process[number]] = number + 1

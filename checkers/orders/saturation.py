@@ -239,13 +239,14 @@ class _Relation:
         ]
 
     def writes(self) -> list[tuple[int, int]]:
-        return [
-            (before.index, after.index)
-            for number, register in self.written
-            for before in map(self.operations.__getitem__, self._written_before(number, register))
-            for after in (self.operations[number],)
-            if before is not None and after is not None
-        ]
+        pairs = []
+        for number, register in self.written:
+            after = self.operations[number]
+            for earlier in self._written_before(number, register):
+                before = self.operations[earlier]
+                if before is not None and after is not None:
+                    pairs.append((before.index, after.index))
+        return pairs
 
     def cycle(self) -> Sequence[int]:
         """Return a short cycle, with its first number repeated at the end."""

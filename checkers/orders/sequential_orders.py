@@ -86,9 +86,9 @@ def _order_of_writes(register: Versions, graph: VersionGraph) -> list[Operation]
     order = [version for head in order for version in blocks.get(head, ())]
     writers = list(register.writers.values())
     writes: list[tuple[float, Operation]] = []
-    for begin, writer in zip(
-        accumulate((begins[version] for version in order), max), map(writers.__getitem__, order), strict=True
-    ):
+    # The running maximum preserves this order when writes of untraceable values are sorted in by their return.
+    positions = accumulate((begins[version] for version in order), max)
+    for begin, writer in zip(positions, map(writers.__getitem__, order), strict=True):
         if writer is not None and register.happened(writer):
             writes.append((begin, writer))
     writes += [

@@ -68,20 +68,23 @@ class VersionGraph(Struct, dict=True):
         """Return the adjacency lists under `mask` among `nodes` (default: all), for the nodes on or after a cycle."""
         edges = self.edges
         if nodes is None:
-            after = {node: [to for to, why, _ in edges[node] if why & mask] for node in range(len(edges))}
+            after = {node: [target for target, label, _ in edges[node] if label & mask] for node in range(len(edges))}
         else:
             inside = frozenset(nodes)
-            after = {node: [to for to, why, _ in edges[node] if why & mask and to in inside] for node in inside}
+            after = {
+                node: [target for target, label, _ in edges[node] if label & mask and target in inside]
+                for node in inside
+            }
         in_degree = dict.fromkeys(after, 0)
         for targets in after.values():
-            for to in targets:
-                in_degree[to] += 1
+            for target in targets:
+                in_degree[target] += 1
         work = [node for node, count in in_degree.items() if not count]
         for node in work:
-            for to in after.pop(node):
-                in_degree[to] -= 1
-                if not in_degree[to]:
-                    work.append(to)
+            for target in after.pop(node):
+                in_degree[target] -= 1
+                if not in_degree[target]:
+                    work.append(target)
         return after
 
     def cycles(self, mask: int, nodes: Iterable[int] | None = None) -> list[list[int]]:
@@ -97,7 +100,7 @@ class VersionGraph(Struct, dict=True):
 
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
         """Sort the versions topologically under `mask`, preferring lower ranks. Return None if a cycle prevents it."""
-        after = [[to for to, why, _ in edges if why & mask] for edges in self.edges]
+        after = [[target for target, label, _ in edges if label & mask] for edges in self.edges]
         ranks = [*ranks, *[-inf] * (len(after) - self.versions)]
         order = [node for node in topological_order(after, ranks) if node < self.versions]
         return order if len(order) == self.versions else None
@@ -132,7 +135,7 @@ def _in_sequence(
     session: Sequence[Operation],
     before: Mapping[int, int | None],
     after: Mapping[int, int | None],
-    why: int,
+    label: int,
 ) -> None:
     """Order each operation's version in `before` ahead of the versions in `after` of the session's later operations.
 
@@ -146,10 +149,10 @@ def _in_sequence(
         older, newer = before[operation.index], after[operation.index]
         source = earlier if newer == last else joint
         if source is not None and newer is not None:
-            graph.edges[source].append((newer, why, operation))
+            graph.edges[source].append((newer, label, operation))
         if older is not None and older != last and operation.outcome == "ok":
             earlier, last = joint, older
-            joint = _joint_after(graph, joint, older, why, operation)
+            joint = _joint_after(graph, joint, older, label, operation)
 
 
 def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], written: Mapping[int, int | None]) -> None:
@@ -167,10 +170,10 @@ def _in_real_time(graph: VersionGraph, operations: Sequence[Operation], written:
             graph.edges[joint].append((version, REAL_TIME, operation))
 
 
-def _joint_after(graph: VersionGraph, last: int | None, version: int, why: int, operation: Operation) -> int:
+def _joint_after(graph: VersionGraph, last: int | None, version: int, label: int, operation: Operation) -> int:
     """Add a joint that follows both `version` and the joint `last`."""
     joint = graph.joint()
     if last is not None:
-        graph.edges[last].append((joint, why, None))
-    graph.edges[version].append((joint, why, operation))
+        graph.edges[last].append((joint, label, None))
+    graph.edges[version].append((joint, label, operation))
     return joint

@@ -34,8 +34,9 @@ Terms in this package:
 - A transaction *misses* a write if it reads an older version. This is an `rw` edge, or anti-dependency.
 - A *problem* is an anomaly in a single step, such as an aborted read.
 - A *tangle* is a set of transactions that violates a level under every write order.
-- `t` is a transaction number, `k` a key number, and `given` the `Transactions` columns. `spent()` returns whether the
-  time limit has been reached.
+- `t` is a transaction number, `k` a key number, and `transactions` the `Transactions` columns. `spent()` returns
+  whether the time limit has been reached.
+- A key's *versions* count from 1, and 0 is its initial state. `Transactions.place` has the version of each step.
 """
 
 from importlib import import_module

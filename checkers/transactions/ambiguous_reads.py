@@ -33,7 +33,7 @@ class Cases:
         self.keys = {(t, read): given.key[step] for t, step, read in given.open}
         self.writers = {each: self._likeliest(*each) for each in self.keys}
         self.complete = len(self.keys) <= self.limit and prod(map(len, self.writers.values())) <= self.limit
-        self.changes: Counter[tuple[int, AmbiguousRead]] = Counter()
+        self.changes: Counter[tuple[int, AmbiguousRead]] = Counter()  # How often each (reader, read) was advanced.
 
     def __iter__(self) -> Iterator[Transactions]:
         """Yield the transactions with their open reads resolved, likeliest case first."""
@@ -44,7 +44,9 @@ class Cases:
         for number in range(self.limit):
             if self.changes.total() < number:  # nothing was left to change
                 return
-            yield self._closed({read: some[self.changes[read] % len(some)] for read, some in self.writers.items()})
+            yield self._closed(
+                {read: candidates[self.changes[read] % len(candidates)] for read, candidates in self.writers.items()}
+            )
 
     def avoid(self, anomaly: Anomaly) -> None:
         """Advance one open read that is involved in the anomaly to its next candidate writer."""
@@ -52,8 +54,8 @@ class Cases:
         readers = {anomaly.reader, *(t for each in reasons for t in (each.before, each.after, each.witness))}
         keys = {anomaly.key, *(each.key for each in reasons)}
         reads = (each for each, k in self.keys.items() if each[0] in readers and self.given.key_named(k) in keys)
-        if left := [each for each in reads if self.changes[each] < len(self.writers[each])]:
-            self.changes[min(left, key=self.changes.__getitem__)] += 1
+        if changeable := [each for each in reads if self.changes[each] < len(self.writers[each])]:
+            self.changes[min(changeable, key=self.changes.__getitem__)] += 1
 
     def _likeliest(self, t: int, read: AmbiguousRead) -> list[int]:
         """Sort the candidates: writers that precede the reader (latest first), the initial state, and then the rest."""
@@ -70,7 +72,7 @@ class Cases:
         given = self.given
 
         @cache
-        def places(k: int) -> dict[object, int]:
+        def versions_of(k: int) -> dict[object, int]:
             return {canonical(value): version for version, value in enumerate(given.elements_of(k), 1)}
 
         def value(t: int, read: AmbiguousRead) -> Any:
@@ -84,6 +86,6 @@ class Cases:
         step_versions = array("i", given.place)
         for t, step, read in given.open:
             step_versions[step] = (
-                0 if chosen[t, read] == INITIAL else places(given.key[step])[canonical(value(t, read))]
+                0 if chosen[t, read] == INITIAL else versions_of(given.key[step])[canonical(value(t, read))]
             )
         return replace(given, place=step_versions, steps_of=steps_of, open=())

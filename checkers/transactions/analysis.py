@@ -68,7 +68,7 @@ class IsolationAnalysis:
         """The levels proven by a complete write order, which also explains the open reads."""
 
     def judge(self, wanted: Sequence[str] = LEVELS, needed: str = "") -> None:
-        """Decide the `wanted` levels and any that follow from them. The `needed` level gets a larger step budget."""
+        """Decide these levels and any that follow from them. The `needed` level gets a larger step budget."""
         for level in self.forbidden:
             self._violated(level)
         for level in reversed(EVERY):
@@ -96,7 +96,7 @@ class IsolationAnalysis:
         )
 
     def against(self, level: str) -> Violation:
-        """Return the violation that was recorded for a level in `causes`."""
+        """Return the violation that was recorded for a directly violated level."""
         if level in self.forbidden:
             return Violation(self.forbidden[level])
         if level in self.anomalies:
@@ -125,7 +125,9 @@ class IsolationAnalysis:
         own = {level, *weaker(level)}
         if own.isdisjoint(self.forbidden):
             return
-        yield from ((OF_LEVEL[each[0]], Violation(each)) for each in self.problems if OF_LEVEL[each[0]] in own)
+        for kind, t, step in self.problems:
+            if OF_LEVEL[kind] in own:
+                yield OF_LEVEL[kind], Violation((kind, t, step))
         for each in ("read-committed", "snapshot-isolation", "serializable"):
             if each in own and self._late(each) is None:
                 yield each, _found(self.graph(each))
@@ -141,7 +143,7 @@ class IsolationAnalysis:
     @cached_property
     def forbidden(self) -> dict[str, tuple[Problem, int, int]]:
         """The first problem for each level, filed under the weakest level that forbids it."""
-        return {OF_LEVEL[each[0]]: each for each in reversed(self.problems)}
+        return {OF_LEVEL[kind]: (kind, t, step) for kind, t, step in reversed(self.problems)}
 
     def _holds(self, level: str) -> None:
         for each in (level, *weaker(level)):
@@ -170,7 +172,7 @@ class IsolationAnalysis:
     def _decide_graph(self, level: str) -> None:
         late = self._late(level)
         graph = self.graph(level)
-        if late is None or late:
+        if late is None or late:  # A cycle, or a path that contradicts real time.
             self.graphs[level] = graph
             self._violated(level)
         elif "committed" not in level and (self._are_registers or (graph.split and self.found.unread)):
@@ -191,7 +193,9 @@ class IsolationAnalysis:
 
     def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
         """Yield the path's transactions, skipping any that process order or real time makes redundant."""
-        given, timed, position = self.given, keeps_time(level), 0
+        given = self.given
+        timed = keeps_time(level)
+        position = 0
         while position < len(path):
             t = path[position]
             yield t

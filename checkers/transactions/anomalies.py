@@ -196,16 +196,17 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
     kinds = [each.kind for each in reasons]
     missed = kinds.count(RW)
     used = {each.kind for each in flattened(reasons)}
-    suffix = "-realtime" if REALTIME in used else "-process" if PROCESS in used else ""
+    if REALTIME in used:
+        suffix = "-realtime"
+    else:
+        suffix = "-process" if PROCESS in used else ""
     if any(map(has_adjacent_misses, shapes(reasons)[1:])):
         return f"G2-item{suffix}", ""
     if not missed and any(each.via for each in reasons):
         return f"cyclic versions{suffix}", ""
     if not missed:
-        return (
-            f"{'G1c' if WR in kinds else 'G0'}{suffix}",
-            "" if suffix else "circular information flow" if WR in kinds else "dirty write",
-        )
+        name, common_name = ("G1c", "circular information flow") if WR in kinds else ("G0", "dirty write")
+        return name + suffix, "" if suffix else common_name
     if has_adjacent_misses(kinds):
         if kinds == [RW, RW] and same(reasons[0].key, reasons[1].key):
             return f"G2-item{suffix}", "lost update"
@@ -226,54 +227,64 @@ def _name_of_single(reasons: Sequence[Reason]) -> str:
 
 
 def reason_between(
-    given: Transactions, before: int, after: int, missed: bool | None, way: Sequence[int] = ()
+    given: Transactions, before: int, after: int, missed: bool | None, proof_path: Sequence[int] = ()
 ) -> Reason:
-    """Find the reason for an edge.
+    """Find the reason for an edge. An inferred edge needs its `proof_path`.
 
-    `missed` is True to look for an `rw` edge, False to exclude one, and None for any. `way` proves an inferred edge.
+    `missed` is True to look for an `rw` edge, False to exclude one, and None for any.
     """
-    if way:
-        return _implied(given, before, after, way)
-    if not missed:
-        for step in range(given.last[after] - 1, given.first[after] - 1, -1):
-            k, at = given.key[step], given.place[step]
-            if given.kind[step] == READ and at > 0:
-                base = given.versions[k]
-                for version in range(base + at - 1, base - 1 if given.ordered[k] == LIST else base + at - 2, -1):
-                    if given.writers[version] == before:
-                        return _of_key(given, before, after, WR, k, version - base + 1, 0)
-    written, replaced = _last_writes(given, after), _first_reads(given, after)
-    newest = {
-        k: inf if 0 in written_versions else max(written_versions) for k, written_versions in written.items()
-    }  # 0: never read.
-    for step in range(given.first[before], given.last[before]):
-        k, at = given.key[step], given.place[step]
-        if at < 0 or k not in written:
+    if proof_path:
+        return _implied(given, before, after, proof_path)
+    if not missed and (reason := _read_reason(given, before, after)):
+        return reason
+    if reason := _overwrite_reason(given, before, after, missed):
+        return reason
+    return Reason(before, after, PROCESS if given.in_session(before, after) else REALTIME)
+
+
+def _read_reason(given: Transactions, before: int, after: int) -> Reason | None:
+    """Find a `wr` edge: the last read by `after` that shows a write of `before`."""
+    for step in reversed(range(given.first[after], given.last[after])):
+        k, read_version = given.key[step], given.place[step]
+        if given.kind[step] != READ or read_version <= 0:
             continue
+        oldest_visible = 1 if given.ordered[k] == LIST else read_version
+        base = given.versions[k]
+        for version in range(read_version, oldest_visible - 1, -1):
+            if given.writers[base + version - 1] == before:
+                return _of_key(given, before, after, WR, k, version, 0)
+    return None
+
+
+def _overwrite_reason(given: Transactions, before: int, after: int, missed: bool | None) -> Reason | None:
+    """Find an `rw` or `ww` edge: `after` wrote a later version of a key than `before` read or wrote."""
+    written = _last_writes(given, after)
+    replaced = _first_reads(given, after)
+    # An append that was never read has version 0, and follows all versions that were read.
+    newest = {k: inf if 0 in versions else max(versions) for k, versions in written.items()}
+    for step in range(given.first[before], given.last[before]):
+        k, version = given.key[step], given.place[step]
         kind = RW if given.kind[step] == READ else WW
+        if version < 0 or k not in written or missed not in (None, kind == RW):
+            continue
+        last = written[k][-1]
         if given.ordered[k] != UNORDERED:
-            is_applicable = newest[k] > at and missed in (None, kind == RW) and (kind == RW or at)
-            later = (
-                next((candidate for candidate in written[k] if not candidate or candidate > at), None)
-                if is_applicable
-                else None
-            )
-        elif missed in (None, kind == RW) and (versions := _reported(given, k, at, written[k][-1])):
-            old, new = (given.elements_of(k)[candidate - 1] for candidate in (at, written[k][-1]))
-            return Reason(before, after, kind, given.key_named(k), old, new, versions=versions)
-        else:  # A register write is known to follow only the initial value and the value that its transaction read.
-            known = kind == RW and (not at or (k, at) in replaced)
-            later = written[k][-1] if known else None
-        if later is not None and (kind == RW or at) and missed in (None, kind == RW):
-            return _of_key(given, before, after, kind, k, at, later)
-    if given.in_session(before, after):
-        return Reason(before, after, PROCESS)
-    return Reason(before, after, REALTIME)
+            if newest[k] > version and (kind == RW or version):
+                later = next(other for other in written[k] if not other or other > version)
+                return _of_key(given, before, after, kind, k, version, later)
+        elif reported := _reported(given, k, version, last):
+            values = given.elements_of(k)
+            old, new = values[version - 1], values[last - 1]
+            return Reason(before, after, kind, given.key_named(k), old, new, versions=reported)
+        elif kind == RW and (not version or (k, version) in replaced):
+            # A register write is known to follow only the initial value and the value that its transaction read.
+            return _of_key(given, before, after, kind, k, version, last)
+    return None
 
 
-def _reported(given: Transactions, k: int, at: int, later: int) -> tuple[Value, ...]:
+def _reported(given: Transactions, k: int, earlier: int, later: int) -> tuple[Value, ...]:
     """The versions that the database gave to two values of a register, if they are in this order."""
-    old, new = given.revisions.get((k, at)), given.revisions.get((k, later))
+    old, new = given.revisions.get((k, earlier)), given.revisions.get((k, later))
     return (old, new) if old is not None and new is not None and rank(old) < rank(new) else ()
 
 
@@ -319,17 +330,17 @@ def _last_writes(given: Transactions, t: int) -> dict[int, list[int]]:
     return written
 
 
-def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, at: int, later: int) -> Reason:
-    """Build the reason for an edge from versions `at` and `later` of a key. A `ww` edge also gets a witness."""
+def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, earlier: int, later: int) -> Reason:
+    """Build the reason for an edge from two versions of a key. A `ww` edge also gets a witness."""
     elements = given.elements_of(k)
     key = given.key_named(k)
-    value = elements[at - 1] if at else None
+    value = elements[earlier - 1] if earlier else None
     if kind == WR:
         return Reason(before, after, WR, key, value)
     new = elements[later - 1] if later else _unread(given, after, key, elements)
     if kind == RW:
         return Reason(before, after, RW, key, value, new)
-    return Reason(before, after, WW, key, value, new, _reader(given, k, later or at))
+    return Reason(before, after, WW, key, value, new, _reader(given, k, later or earlier))
 
 
 def _unread(given: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
@@ -339,9 +350,9 @@ def _unread(given: Transactions, t: int, key: Value, elements: Sequence[Value]) 
     return next(value for value in written if canonical(value) not in seen)
 
 
-def _reader(given: Transactions, k: int, at: int) -> int:
+def _reader(given: Transactions, k: int, version: int) -> int:
     """The first transaction that has read this version of the key, or a longer list; -1 if there is none."""
-    return _readers(given, {k: {at}}).get(k, -1)
+    return _readers(given, {k: {version}}).get(k, -1)
 
 
 def _readers(given: Transactions, versions: Mapping[int, Set[int]]) -> dict[int, int]:
@@ -378,7 +389,9 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
             NAMES[problem], problem=problem, reader=reader, key=given.key_named(step), value=twice, others=(t,)
         )
     k, at = given.key[step], given.place[step]
-    key, elements, base = given.key_named(k), given.elements_of(k), given.versions[k]
+    key = given.key_named(k)
+    elements = given.elements_of(k)
+    base = given.versions[k]
     value = elements[at - 1] if at > 0 else None
     others: tuple[int, ...] = ()
     if problem == Problem.INCOMPATIBLE:
@@ -390,7 +403,8 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
                 writer == UNWRITTEN if problem == Problem.UNWRITTEN else writer >= 0 and given.outcome[writer] == FAIL
             )
             if is_culprit or (problem == Problem.INTERMEDIATE and version == at):
-                value, others = elements[version - 1], (writer,) if writer >= 0 else ()
+                value = elements[version - 1]
+                others = (writer,) if writer >= 0 else ()
                 break
     elif problem == Problem.MISPLACED:
         others = (_reader(given, k, at),)

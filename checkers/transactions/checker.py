@@ -78,9 +78,9 @@ class Isolation:
         if verdict.validity is not Validity.VALID:
             return result, verdict
         for case in cases(history, given):
-            of_case = self._decided(case, transactions_of(case, clock.spent), clock)
-            if of_case[1].validity is Validity.VALID:
-                return of_case
+            case_result, case_verdict = self._decided(case, transactions_of(case, clock.spent), clock)
+            if case_verdict.validity is Validity.VALID:
+                return case_result, case_verdict
             verdict = Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_UNSURE}")
         return result, verdict
 
@@ -158,7 +158,8 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return unknown
         operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
-    model, proven = multi_register(), without_time(STRICT) if history.labels.times == "none" else STRICT
+    model = multi_register()
+    proven = without_time(STRICT) if history.labels.times == "none" else STRICT
     result = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
     if result.validity is Validity.VALID and not given.revisions:
         held = (name for name in LEVELS if name in (proven, *weaker(proven)))

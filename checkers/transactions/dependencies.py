@@ -92,7 +92,7 @@ class _Search:
         for k, writers in self.unread.items():
             nodes = self._link(self.full.get(k, []), writers, nodes)
         writes, reads, overwrites = (
-            Edges(array("i", some), array("i", others)) for some, others in (self.before, self.seen, self.after)
+            Edges(array("i", sources), array("i", targets)) for sources, targets in (self.before, self.seen, self.after)
         )
         unread = [writers for writers in self.unread.values() if len(writers) > 1]
         return Dependencies(nodes, self.happened, writes, reads, overwrites, _sorted(self.problems), unread)
@@ -152,12 +152,15 @@ class _Search:
     def _follow_reads(self) -> None:
         """Add the `wr` and `rw` edges of each committed read, and record its problems."""
         given, happened, replaced, dirty = self.given, self.happened, self.replaced, self.dirty
-        kind, key, step_versions, versions, ordered = given.kind, given.key, given.place, given.versions, given.ordered
+        kind, key, step_versions = given.kind, given.key, given.place
+        versions, ordered = given.versions, given.ordered
         writers, problems = given.writers, self.problems
-        seen_source, seen_target = self.seen
-        after_source, after_target = self.after
+        wr_source, wr_target = self.seen
+        rw_source, rw_target = self.after
         keys = len(ordered)
-        user, known, own, own_first, own_last = ([-1] * keys for _ in range(5))
+        # Per key, for the transaction in `used_by`: the version that it saw apart from its own writes (or -1), the
+        # number of these writes, and their first and last version.
+        used_by, snapshot, own_count, own_first, own_last = ([-1] * keys for _ in range(5))
         for t, (first, last) in enumerate(zip(given.first, given.last, strict=True)):
             if given.outcome[t] != OK:
                 continue
@@ -168,28 +171,28 @@ class _Search:
                 if keys_are_distinct:
                     if kind[step] == WRITE:
                         continue
-                elif user[k] != t:
-                    user[k], known[k], own[k] = t, -1, 0
+                elif used_by[k] != t:
+                    used_by[k], snapshot[k], own_count[k] = t, -1, 0
                 if kind[step] == WRITE:
-                    if not own[k]:
+                    if not own_count[k]:
                         own_first[k] = at
-                    own[k] += 1
+                    own_count[k] += 1
                     own_last[k] = at
                     continue
                 if at < 0:
                     continue
-                if not keys_are_distinct:
-                    outside = at
-                    if own[k]:
-                        outside = at - own[k] if ordered[k] == LIST else known[k]
-                        if not at or own_last[k] != at or (ordered[k] == LIST and own_first[k] != outside + 1):
+                if not keys_are_distinct:  # The read must agree with the transaction's earlier steps.
+                    external = at
+                    if own_count[k]:
+                        external = at - own_count[k] if ordered[k] == LIST else snapshot[k]
+                        if not at or own_last[k] != at or (ordered[k] == LIST and own_first[k] != external + 1):
                             problems.extend((Problem.INTERNAL, t, step))
-                    if known[k] not in (-1, outside):
+                    if snapshot[k] not in (-1, external):
                         problems.extend((Problem.INTERNAL, t, step))
-                    known[k] = outside
-                version = versions[k] + at
-                if at:
-                    writer = writers[version - 1]
+                    snapshot[k] = external
+                next_index = versions[k] + at
+                if at:  # The version's writer gives a `wr` edge or a problem.
+                    writer = writers[next_index - 1]
                     if at > dirty[k] or (
                         ordered[k] != LIST and writer != AMBIGUOUS and not (writer >= 0 and happened[writer])
                     ):
@@ -200,25 +203,25 @@ class _Search:
                         ):
                             problems.extend((Problem.FUTURE, t, step))
                     elif writer >= 0 and happened[writer]:
-                        if replaced[version - 1]:
+                        if replaced[next_index - 1]:
                             problems.extend((Problem.INTERMEDIATE, t, step))
-                        seen_source.append(writer)
-                        seen_target.append(t)
+                        wr_source.append(writer)
+                        wr_target.append(t)
                 if ordered[k] == UNORDERED:
                     continue
-                if version < versions[k + 1]:
-                    writer = writers[version]
+                if next_index < versions[k + 1]:  # The next version's writer gives an `rw` edge.
+                    writer = writers[next_index]
                     if writer >= 0 and writer != t and happened[writer]:
-                        after_source.append(t)
-                        after_target.append(writer)
+                        rw_source.append(t)
+                        rw_target.append(writer)
                 elif k in self.unread:
                     self.full.setdefault(k, []).append(t)
 
-    def _find_dirty(self, t: int, step: int, k: int, at: int) -> None:
+    def _find_dirty(self, t: int, step: int, k: int, version: int) -> None:
         """Record a problem if the read returned an unwritten or aborted value."""
         base = self.given.versions[k]
-        begin = self.dirty[k] if self.given.ordered[k] == LIST else at - 1
-        writers = {self.given.writers[base + index] for index in range(begin, at)}
+        begin = self.dirty[k] if self.given.ordered[k] == LIST else version - 1
+        writers = {self.given.writers[base + index] for index in range(begin, version)}
         if UNWRITTEN in writers:
             self.problems.extend((Problem.UNWRITTEN, t, step))
         if any(writer >= 0 and writer != t and not self.happened[writer] for writer in writers):
@@ -259,9 +262,9 @@ def _happened(given: Transactions) -> "array[int]":
         for writer in given.writers[first:last]:
             if writer >= 0 and given.outcome[writer] == INFO:
                 happened[writer] = 1
-    for kind, k, at in zip(given.kind, given.key, given.place, strict=True):
-        if kind == READ and at > 0 and given.ordered[k] != LIST:
-            writer = given.writers[given.versions[k] + at - 1]
+    for kind, k, version in zip(given.kind, given.key, given.place, strict=True):
+        if kind == READ and version > 0 and given.ordered[k] != LIST:
+            writer = given.writers[given.versions[k] + version - 1]
             if writer >= 0 and given.outcome[writer] == INFO:
                 happened[writer] = 1
     return happened

@@ -42,11 +42,11 @@ def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
         if found.happened[t]:
             steps = tuple(given.steps_of(t))
             graph.add_node(rows[t], process=operation.process, outcome=str(operation.outcome), steps=steps)
-    causes: dict[tuple[int, int, str], set[int]] = defaultdict(set)
+    keys_by_edge: dict[tuple[int, int, str], set[int]] = defaultdict(set)
     for a, b, kind, k in (*_of_lists(given, found), *_of_registers(given, found)):
         if a != b and min(a, b) >= 0 and found.happened[a] and found.happened[b]:
-            causes[a, b, kind].add(k)
-    for (a, b, kind), keys in sorted(causes.items()):
+            keys_by_edge[a, b, kind].add(k)
+    for (a, b, kind), keys in sorted(keys_by_edge.items()):
         graph.add_edge(rows[a], rows[b], kind, kind=kind, keys=tuple(map(given.key_named, sorted(keys))))
     return graph
 
@@ -61,19 +61,19 @@ def _of_lists(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
     reads = []
     for t in range(len(given)):
         for step in range(given.first[t], given.last[t]):
-            k, at = given.key[step], given.place[step]
-            if given.kind[step] != READ and not at:
+            k, version = given.key[step], given.place[step]
+            if given.kind[step] != READ and not version:
                 unread[k].add(t)
-            elif given.kind[step] == READ and at >= 0 and given.outcome[t] == OK:
-                reads.append((t, k, at))
-    for t, k, at in reads:
-        if at:
-            yield writers[k][at - 1], t, WR, k
+            elif given.kind[step] == READ and version >= 0 and given.outcome[t] == OK:
+                reads.append((t, k, version))
+    for t, k, version in reads:
+        if version:
+            yield writers[k][version - 1], t, WR, k
         if given.ordered[k] == LIST:
-            yield from ((t, later, RW, k) for later in writers[k][at : at + 1] or unread[k])
-    for k, each in enumerate(writers):
+            yield from ((t, later, RW, k) for later in writers[k][version : version + 1] or unread[k])
+    for k, key_writers in enumerate(writers):
         if given.ordered[k] == LIST:
-            order = [t for t in each if t >= 0 and found.happened[t]]
+            order = [t for t in key_writers if t >= 0 and found.happened[t]]
             yield from ((a, b, WW, k) for a, b in pairwise(order))
             yield from ((last, later, WW, k) for last in order[-1:] for later in unread[k])
 

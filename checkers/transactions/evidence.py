@@ -36,20 +36,21 @@ def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[
 def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Evidence:
     explanation, rows = Explanation(given, anomaly), given.rows
     reasons = explanation.shown
-    missed = next((each.before for each in reasons if each.kind == RW), next(iter(explanation.names)))
+    stale_reader = next((each.before for each in reasons if each.kind == RW), next(iter(explanation.names)))
     keys = {canonical(each.key): each.key for each in reasons if each.key is not None}
     cycle = [Dependency(rows[each.before], rows[each.after], why(each), each.kind) for each in reasons]
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
     operations = operations_at(history, (rows[t] for t in explanation.names))
-    named = {canonical(anomaly.key), *(canonical(each.key) for each in flattened(reasons))}
-    long = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
+    relevant_keys = {canonical(anomaly.key), *(canonical(each.key) for each in flattened(reasons))}
+    long_transactions = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
+    only_key = next(iter(keys.values())) if len(keys) == 1 else None
     return Evidence(
-        key=anomaly.key if anomaly.problem is not None else next(iter(keys.values())) if len(keys) == 1 else None,
+        key=anomaly.key if anomaly.problem is not None else only_key,
         operations=operations,
-        relaxed=tuple(part for each in long if (part := _on_keys(each, named)) != each),
+        relaxed=tuple(part for each in long_transactions if (part := _on_keys(each, relevant_keys)) != each),
         anomaly=anomaly.title,
-        culprit=rows[anomaly.reader if anomaly.problem is not None else missed],
+        culprit=rows[anomaly.reader if anomaly.problem is not None else stale_reader],
         sentences=(explanation.summary, *explanation.steps()),
         cycle=tuple(cycle),
     )
@@ -58,9 +59,9 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
 def _on_keys(operation: Operation, keys: Set[Hashable]) -> Operation:
     """The transaction with only its scans and its steps on these keys, or whole if it has none."""
 
-    def kept(steps: Any) -> Any:
+    def filtered(steps: Any) -> Any:
         if not are_steps(steps):
             return steps
         return tuple(step for step in steps if canonical(step[1]) in keys or STEPS[step[0]] == SCAN) or steps
 
-    return replace(operation, input=kept(operation.input), output=kept(operation.output))
+    return replace(operation, input=filtered(operation.input), output=filtered(operation.output))

@@ -58,8 +58,11 @@ class Expansion:
 
         Raises OperationError, and TooLongError once `spent()`.
         """
-        self.initial, self.initial_of, self.outcomes = initial, of_keys(initial), outcomes
-        self.phantoms, self.omitted = phantoms, ""
+        self.initial = initial
+        self.initial_of = of_keys(initial)
+        self.outcomes = outcomes
+        self.phantoms = phantoms
+        self.omitted = ""
         plain = [[*_unconditional(*each)] for each in zip(until_spent(steps, spent), outcomes, rows, strict=True)]
         self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
         self.repeated = self._repeated(plain)
@@ -137,50 +140,50 @@ class Expansion:
         return keys | {int(name) if name.removeprefix("-").isdecimal() and not has_texts else name for name in others}
 
     def _identified(self, t: int, steps: list[Any]) -> list[Any]:
-        """Resolve each ambiguous read to the value of a single write, or to an open read."""
-        unclear = self.unclear
-        doubtful = [
+        """Resolve each ambiguous read to the value of a single write, or to an open read. A step is (f, key, value)."""
+        ambiguous_keys = self.unclear
+        # The first test is a fast filter, because scans produce millions of steps.
+        ambiguous = [
             index
             for index, step in enumerate(steps)
-            if (step[1] in unclear if step[2] is None else step[1] in self.again or type(step[2]) in _VAGUE)
+            if (step[1] in ambiguous_keys if step[2] is None else step[1] in self.again or type(step[2]) in _VAGUE)
             and step[0] in READS
             and (step[2] is None or self._is_doubtful(step))
         ]
-        if not doubtful:
+        if not ambiguous:
             return steps
-        original, keys = [*steps], [step[1] for step in steps]
+
+        original = [*steps]
+        keys = [step[1] for step in steps]
         positions: dict[Value, list[int]] = defaultdict(list)
         if len({*keys}) < len(keys):
             for index, key in enumerate(keys):
                 positions[key].append(index)
-        for index in doubtful:
+
+        for index in ambiguous:
             f, key, result = original[index][:3]
             if key in self.lists and result is None:
                 continue
             if len(positions.get(key, ())) <= 1:
                 steps[index] = f, key, self._chosen(t, key, result)
-                continue
-            own, read = self._known(original, positions[key], index)
-            fitting = [each for each in own[::-1] or read if self._explains(each, result)]
-            if fitting and type(result) is _Matched and not (own or self.phantoms):
-                steps[index] = (
-                    f,
-                    key,
-                    self._chosen(t, key, result),
-                )  # under read committed, an update finds the latest row
-                continue
-            value = fitting[0] if fitting else self._chosen(t, key, result)
-            steps[index] = (
-                f,
-                key,
-                replace(value, is_internal=True) if type(value) is AmbiguousRead and (own or read) else value,
-            )
-        if self.lists and any(
-            type(original[index][2]) in _VAGUE and original[index][1] in self.lists for index in doubtful
-        ):
+            else:
+                steps[index] = f, key, self._value_on_reused_key(t, original, positions[key], index)
+
+        reads = (original[index] for index in ambiguous)
+        if self.lists and any(type(value) in _VAGUE and key in self.lists for _, key, value, *_ in reads):
             self.omitted = self.omitted or "predicates on lists are not checked"
             return [new for new, old in zip(steps, original, strict=True) if type(old[2]) not in _VAGUE]
         return steps
+
+    def _value_on_reused_key(self, t: int, steps: Sequence[Any], positions: Sequence[int], index: int) -> Any:
+        """Resolve a read of a key that the transaction uses at several `positions`, preferably by its own steps."""
+        _, key, result = steps[index][:3]
+        written, read = self._known(steps, positions, index)
+        fitting = [value for value in written[::-1] or read if self._explains(value, result)]
+        if fitting and type(result) is _Matched and not (written or self.phantoms):
+            return self._chosen(t, key, result)  # Under read committed, an update finds the latest row.
+        value = fitting[0] if fitting else self._chosen(t, key, result)
+        return replace(value, is_internal=True) if type(value) is AmbiguousRead and (written or read) else value
 
     def _is_doubtful(self, read: Any) -> bool:
         _, key, result = read[:3]
@@ -189,7 +192,7 @@ class Expansion:
         return type(result) in _VAGUE or (key, canonical(result)) in self.repeated
 
     def _known(self, steps: Sequence[Any], positions: Sequence[int], index: int) -> tuple[list[Any], list[Any]]:
-        """The values that a transaction wrote to a key before this step, and those that it read before any write."""
+        """Return the values that a transaction wrote to a key before this step, and the values read before any write."""
         writes = [each for each in positions if steps[each][0] not in READS]
         reads = [steps[each] for each in positions if not writes or each < writes[0]]
         return [steps[each][2] for each in writes if each < index], [s[2] for s in reads if not self._is_doubtful(s)]

@@ -24,7 +24,7 @@ from .registers import Registers, WriteOrder
 def inferred_cycle(
     registers: Registers, graph: Graph, some: Sequence[int], spent: Callable[[], bool], *, sessions: bool
 ) -> tuple[Reason, ...]:
-    """Return a cycle among the transactions `some`, or () if the rules do not suffice or time runs out.
+    """Return a cycle among the tangle's transactions, or () if the rules do not suffice or time runs out.
 
     With `sessions`, process order is included.
     """
@@ -93,7 +93,8 @@ class _Inference:
     def tree(self, root: int) -> dict[int, int]:
         """For each node that the root reaches, its predecessor on a shortest path."""
         parents: dict[int, int] = {}
-        for node in (queue := [root]):  # The loop extends the queue.
+        queue = [root]
+        for node in queue:  # The loop extends the queue.
             new = [other for other in self.after[node] if other not in parents]
             parents.update(dict.fromkeys(new, node))
             queue += new
@@ -116,12 +117,15 @@ class _Inference:
         for k, reader, writer, rivals in self.reads:
             edges = self.after[reader]
             if writer + self.commit not in edges and (miss := self._miss(trees, k, reader, writer, rivals)):
-                edges[writer + self.commit], has_new_edges = miss, True
+                edges[writer + self.commit] = miss
+                has_new_edges = True
         return has_new_edges
 
     def _miss(self, trees: _Trees, k: int, reader: int, writer: int, rivals: Collection[int]) -> _Miss | None:
         miss = _Miss(k, [], [])
-        for rival in (each for each in rivals if each not in (INITIAL, reader)):
+        for rival in rivals:
+            if rival in (INITIAL, reader):
+                continue
             pairs = (rival, writer), (reader, rival)
             if paths := [_path(trees[a], a, b + self.commit) for a, b in pairs if b + self.commit in trees.get(a, ())]:
                 miss.paths.append(min(paths, key=len))

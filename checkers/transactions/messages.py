@@ -106,7 +106,8 @@ class Explanation:
     def _proofs(self) -> dict[str, list[str]]:
         """For each claim that no single step shows, the sentences that prove it."""
         proofs: dict[str, list[str]] = {}
-        for reason in (queue := [*self.shown]):  # The loop extends the queue.
+        queue = [*self.shown]
+        for reason in queue:  # The loop extends the queue.
             if reason.via and (claim := self._claim(reason)) not in proofs:
                 proofs[claim] = [*map(self._line, reason.via)]
                 queue += reason.via
@@ -166,36 +167,49 @@ class Explanation:
             return f"{before} and {after} ran one after the other in one process"
         if reason.kind == REALTIME:
             return f"{before} completed before {after} was invoked"
-        key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
-        verb = self._verb(reason.before if reason.kind == WR else reason.after, reason.key)
         if reason.kind == WR:
             wrote = self._write(reason.before, reason.key, reason.value)
             if is_left_out(self.given, reason.after, reason.key):
-                return f"{wrote}. A scan by {after} did not return {key}, so it saw that write"
-            return f"{wrote}. {after} {'found it absent' if value == DELETION else 'read it'}"
+                return f"{wrote}. A scan by {after} did not return {named(reason.key)}, so it saw that write"
+            return f"{wrote}. {after} {'found it absent' if _shown(reason.value) == DELETION else 'read it'}"
+
+        value, later = _shown(reason.value), _shown(reason.later)
         if reason.versions:
-            value, later = (
-                f"{each} (version {format_model_value(at)})"
-                for each, at in zip((value, later), reason.versions, strict=True)
-            )
-        if reason.kind == RW:
-            wrote = f"{after} deleted {key}" if later == DELETION else f"{after} {verb} {later} to {key}"
-            if is_left_out(self.given, reason.before, reason.key) and not reason.via:
-                return f"{wrote}. A scan by {before} did not return {key}"
-            if reason.rivals:
-                return f"{wrote}. {before} {self._open_read(reason.before, reason.key)}"
-            old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
-            old = f"the earlier absence of {key}" if value == DELETION else old
-            if reason.via:
-                old += f", which {self.names[reason.via[0].before]} wrote"
-            elif reason.value is not None and not reason.versions:
-                old = f"{value}, which {after} read and replaced"
-            found = f"{key} without {later}" if verb == "appended" else old
-            return f"{wrote}. {before} read {found}"
+            old_version, new_version = map(format_model_value, reason.versions)
+            value += f" (version {old_version})"
+            later += f" (version {new_version})"
+        describe = self._describe_rw if reason.kind == RW else self._describe_ww
+        return describe(reason, value, later)
+
+    def _describe_rw(self, reason: Reason, value: str, later: str) -> str:
+        reader, writer = self.names[reason.before], self.names[reason.after]
+        key = named(reason.key)
+        verb = self._verb(reason.after, reason.key)
+        wrote = f"{writer} deleted {key}" if later == DELETION else f"{writer} {verb} {later} to {key}"
+        if is_left_out(self.given, reason.before, reason.key) and not reason.via:
+            return f"{wrote}. A scan by {reader} did not return {key}"
+        if reason.rivals:
+            return f"{wrote}. {reader} {self._open_read(reason.before, reason.key)}"
+        if verb == _wrote(APPEND):
+            return f"{wrote}. {reader} read {key} without {later}"
+
+        old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
+        if value == DELETION:
+            old = f"the earlier absence of {key}"
+        if reason.via:
+            old += f", which {self.names[reason.via[0].before]} wrote"
+        elif reason.value is not None and not reason.versions:
+            old = f"{value}, which {writer} read and replaced"
+        return f"{wrote}. {reader} read {old}"
+
+    def _describe_ww(self, reason: Reason, value: str, later: str) -> str:
+        before, after = self.names[reason.before], self.names[reason.after]
+        key = named(reason.key)
+        verb = self._verb(reason.after, reason.key)
         witness = self.names.get(reason.witness)
         if reason.via and witness:
-            found = f"{witness} comes after {before} and still read {later}, which {after} wrote"
-            return f"{self._write(reason.before, reason.key, reason.value)}. {found}"
+            observation = f"{witness} comes after {before} and still read {later}, which {after} wrote"
+            return f"{self._write(reason.before, reason.key, reason.value)}. {observation}"
         if reason.via:
             rule = f"{before} and {after} both {verb} to {key}, and two writers of a key must not overlap"
             return f"{rule}. {self._claim(reason)}"

@@ -108,7 +108,8 @@ class _Search:
         order = min(order, _reversed(order), key=self._distance)
         if self._distance(order) < 0:
             return None
-        return self._backtrack(self._guess(order)[1])
+        _, conflict = self._guess(order)
+        return self._backtrack(conflict)
 
     def explain(self, read: _Unexplained) -> _Proof | None:
         """Make one move that may explain an open read. Returns a proof if no order of all writes is left."""
@@ -137,7 +138,7 @@ class _Search:
                 yield _Unexplained(k, reader, last, rivals, near)
 
     def _in_time(self, read: _Unexplained) -> Iterator[int]:
-        """The other writers that would explain the read, without those that real time rules out."""
+        """Yield the other writers that would explain the read, unless real time rules them out."""
         precedes = self.registers.given.precedes
         for t in read.writers:
             is_timed = self.graph.call and INITIAL not in (t, read.writer)
@@ -154,7 +155,8 @@ class _Search:
         if read.writer != INITIAL and before(reader, last):
             return None
         moves = [] if read.writer == INITIAL else [(EDGE, reader, last)]
-        for node in (t + self.commit for t in writers if t not in (INITIAL, reader)):
+        commits = (t + self.commit for t in writers if t not in (INITIAL, reader))
+        for node in commits:
             if before(reader, node):
                 moves.append((EDGE, node, reader))
             elif read.writer != INITIAL and before(node, last):
@@ -188,10 +190,12 @@ class _Search:
 
     def _distance(self, order: WriteOrder) -> int:
         """How far the worst edge of a write order points backwards; negative if all point forwards."""
-        position, (k, first, second) = self.order.place, order
+        position = self.order.place
+        k, first, second = order
         if k == EDGE:
             return position[first] - position[second]
-        worst, committed = position[first + self.commit] - position[second], position[second + self.commit]
+        worst = position[first + self.commit] - position[second]
+        committed = position[second + self.commit]
         for reader in self.registers.readers.get((k, first), ()):
             if position[reader] - committed > worst and reader != second:
                 worst = position[reader] - committed
@@ -208,9 +212,9 @@ class _Search:
             if edge[1] in self.order.after[edge[0]] and not self.proofs.get(edge):
                 continue  # it is certain
             if path := self.order.add(*edge):
-                causes = [proof, *(self.proofs[each][0] for each in pairwise(path) if self.proofs.get(each))]
+                premises = [proof, *(self.proofs[each][0] for each in pairwise(path) if self.proofs.get(each))]
                 self._retract(order)
-                return _Proof(frozenset().union(*(each.guesses for each in causes)), path, causes)
+                return _Proof(frozenset().union(*(each.guesses for each in premises)), path, premises)
             added.append(edge)
             self.proofs[edge].append(proof)
             for t in self.transactions(self.order.moved):

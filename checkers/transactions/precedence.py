@@ -47,7 +47,8 @@ class Graph(Struct, frozen=True):
 def successors(graph: Graph) -> list[list[int]]:
     """Return the adjacency list of each node."""
     own, nodes = graph.transactions, graph.nodes
-    after: list[list[int]] = [[] for _ in range(nodes + own * graph.split)]
+    size = nodes + own if graph.split else nodes
+    after: list[list[int]] = [[] for _ in range(size)]
     if not graph.split:
         for edges in (*graph.before, graph.overwrites):
             for source, target in zip(edges.source, edges.target, strict=True):
@@ -68,19 +69,19 @@ def add_time(graph: Graph, after: list[list[int]]) -> None:
     commit = graph.commit
     events = [(position, t, True) for t, position in enumerate(graph.return_) if position != NEVER]
     events += [(position, t, False) for t, position in enumerate(graph.call)]
-    moment, fresh = -1, False
+    time_node, follows_return = -1, False
     for _, t, returned in sorted(events):
         if not returned:
-            fresh = False
-            if moment >= 0:
-                after[moment].append(t)
+            follows_return = False
+            if time_node >= 0:
+                after[time_node].append(t)
             continue
-        if not fresh:
+        if not follows_return:
             after.append([])
-            if moment >= 0:
-                after[moment].append(len(after) - 1)
-            moment, fresh = len(after) - 1, True
-        after[t + commit].append(moment)
+            if time_node >= 0:
+                after[time_node].append(len(after) - 1)
+            time_node, follows_return = len(after) - 1, True
+        after[t + commit].append(time_node)
 
 
 def schedule(graph: Graph) -> "array[int] | None":
@@ -126,42 +127,44 @@ def cycle(graph: Graph) -> "array[int]":
 def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
     """Return a short path that contradicts real time: its last transaction returned before its first was called.
 
-    `late` is the result of `schedule`. The path is the shortest, unless finding that takes more than STEPS.
+    `late` is the result of `schedule`. The path is the shortest, unless finding that exceeds the step limit.
     """
     after = successors(graph)
-    earlier: list[list[int]] = [[] for _ in after]
+    predecessors: list[list[int]] = [[] for _ in after]
     for node, others in enumerate(after):
         for other in others:
-            earlier[other].append(node)
-    seen = array("i", [-1]) * len(after)
-    following = [0] * len(after)
-    best = array("i")
+            predecessors[other].append(node)
+    best: list[int] = []
     steps = 0
-    for end in late:
-        limit = graph.return_[end - graph.commit]
-        layer, depth, seen[end] = [end], 1, end
+
+    def shorter_path_to(end: int) -> list[int]:
+        """Search backwards, breadth first, for a transaction that was called after `end` returned."""
+        nonlocal steps
+        returned_at = graph.return_[end - graph.commit]
+        following = {end: end}
+        layer, depth = [end], 1
         while layer and (not best or depth + 1 < len(best)):
-            reached: list[int] = []
+            reached = []
             for node in layer:
-                for other in earlier[node]:
+                for other in predecessors[node]:
                     steps += 1
-                    if seen[other] == end:
+                    if other in following:
                         continue
-                    seen[other], following[other] = end, node
-                    if other < graph.transactions and graph.call[other] > limit:
-                        best = array("i", [other])
-                        while best[-1] != end:
-                            best.append(following[best[-1]])
-                        reached.clear()
-                        break
+                    following[other] = node
+                    if other < graph.transactions and graph.call[other] > returned_at:
+                        path = [other]
+                        while path[-1] != end:
+                            path.append(following[path[-1]])
+                        return path
                     reached.append(other)
-                else:
-                    continue
-                break
             layer, depth = reached, depth + 1
+        return []
+
+    for end in late:
+        best = shorter_path_to(end) or best
         if best and (len(best) == 2 or steps > STEPS):
             break
-    return best
+    return array("i", best)
 
 
 def chronological(graph: Graph, return_: Sequence[int]) -> "array[int]":
@@ -171,7 +174,7 @@ def chronological(graph: Graph, return_: Sequence[int]) -> "array[int]":
         for source, target in zip(edges.source, edges.target, strict=True):
             earlier[target].append(source)
     order = array("i")
-    seen = bytearray(graph.transactions)
+    seen = bytearray(graph.transactions)  # 0: unvisited, 1: waiting for its predecessors, 2: in the order.
     for root in sorted(range(graph.transactions), key=return_.__getitem__):
         stack = [root]
         while stack:

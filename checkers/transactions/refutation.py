@@ -18,17 +18,21 @@ def is_refuted(
     """Return whether every combination of choices provably closes a cycle. Return False at the step or time limit."""
     steps = 0
 
-    def refutes(reach: list[int] | None, left: Sequence[Choice], depth: int) -> bool:
+    def refutes(reach: list[int] | None, open_choices: Sequence[Choice], depth: int) -> bool:
         """Rule out sides of choices, with at most `depth` nested assumptions, until a cycle remains."""
         nonlocal steps
         if reach is None:
             return True
         while depth and steps < STEPS and not spent():
             known = reach
-            left = [each for each in left if not any(all(known[a] >> b & 1 for a, b in side) for side in each)]
-            steps += len(left) + 1
-            for sides in left:
-                possible = [*islice((each for each in sides if not refutes(_closed(reach, each), left, depth - 1)), 2)]
+            open_choices = [
+                each for each in open_choices if not any(all(known[a] >> b & 1 for a, b in side) for side in each)
+            ]
+            steps += len(open_choices) + 1
+            for sides in open_choices:
+                possible = [
+                    *islice((each for each in sides if not refutes(_closed(reach, each), open_choices, depth - 1)), 2)
+                ]
                 if len(possible) < 2:
                     reach = _closed(reach, possible[0]) if possible else None
                     if reach is None:

@@ -59,7 +59,8 @@ class Registers:
                 self._look_at(t, slice(given.first[t], given.last[t]))
 
     def _look_at(self, t: int, steps: slice) -> None:
-        given, used, readers = self.given, set(), self.readers
+        given, readers = self.given, self.readers
+        used = set()
         ordered, writers, versions = given.ordered, given.writers, given.versions
         for kind, k, version in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
             if version < 0 or (ordered[k] != UNORDERED and (version or kind == READ)):

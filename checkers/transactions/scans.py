@@ -83,7 +83,8 @@ class Scans:
         return [("r", key, returned[key]) if key in returned else (LEFT_OUT, key, absent) for key in keys] + others
 
     def _range(self, bounds: Value, operation: int) -> _Range:
-        parts: Any = (None, None) if bounds is None else (None, None, bounds) if isinstance(bounds, str) else bounds
+        is_unbounded = bounds is None or isinstance(bounds, str)
+        parts: Any = (None, None, bounds) if is_unbounded else bounds
         if not isinstance(parts, tuple) or len(parts) not in (2, 3):
             raise OperationError(f"operation {operation}: {_FORM}, not {format_model_value(bounds)[:80]}", operation)
         low, high, text = (*parts, None)[:3]
@@ -141,4 +142,6 @@ def _order(key: Value) -> tuple[Any, ...]:
     """Return a sort key that orders null, numbers, strings (by code point), and then lists."""
     if isinstance(key, tuple):
         return 3, *map(_order, key)
-    return (0,) if key is None else (2, key) if isinstance(key, str) else (1, key)
+    if key is None:
+        return (0,)
+    return (2, key) if isinstance(key, str) else (1, key)

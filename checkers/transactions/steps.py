@@ -109,11 +109,8 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
     if not history.is_whole:  # A partial history keeps its original operation indexes.
         rows = [each.index for each in history.at(rows)]
     given = assembly.transactions(reader.steps.__getitem__, rows)
-    items = (
-        partial(_assembled, history, lambda: False, phantoms=False)
-        if phantoms and reader.kinds & {SCAN, EXISTS}
-        else None
-    )
+    has_predicates = phantoms and reader.kinds & {SCAN, EXISTS}
+    items = partial(_assembled, history, lambda: False, phantoms=False) if has_predicates else None
     return replace(
         given,
         omitted=reader.omitted,
@@ -160,7 +157,8 @@ def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History
     """Convert the transactions to a history with the steps from `steps_of`. Event positions serve as times."""
 
     def operation(t: int) -> Operation:
-        steps, end = tuple(steps_of(t)), None if given.return_[t] == NEVER else given.return_[t]
+        steps = tuple(steps_of(t))
+        end = None if given.return_[t] == NEVER else given.return_[t]
         return Operation(
             index=t,
             process=t if given.coarse else given.process[t],
@@ -207,7 +205,8 @@ class _Reader:
         phantoms: bool,
         expanded: bool,
     ) -> None:
-        self.columns, self.initial = columns, None if initial == () else initial
+        self.columns = columns
+        self.initial = None if initial == () else initial
         self.initial_of = of_keys(initial)
         requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
@@ -241,7 +240,8 @@ class _Reader:
         kinds: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
         for row, steps in zip(rows, self.steps, strict=True):
-            for f, key, value, *_ in (step for step in steps if step[0] not in READS):
+            writes = (step for step in steps if step[0] not in READS)
+            for f, key, value, *_ in writes:
                 key_id = canonical(key)
                 if kinds.setdefault(key_id, f == APPEND) != (f == APPEND):
                     self.opaque.setdefault(
@@ -282,7 +282,8 @@ class _Reader:
         ):
             return normalized
         # The response omits steps. If it has all reads, take the other steps from the request.
-        requested, reads = self._normal(request), [step for step in normalized if known and step[0] in QUERIES]
+        requested = self._normal(request)
+        reads = [step for step in normalized if known and step[0] in QUERIES]
         if [step[1] for step in reads] == [step[1] for step in requested if step[0] in QUERIES]:
             results = iter(reads)
             return [next(results) if step[0] in QUERIES else step for step in requested]
@@ -290,6 +291,7 @@ class _Reader:
         return [step for step in requested if step[0] not in QUERIES]
 
     def _normal(self, steps: Any) -> list[Any]:
+        """Give each step its standard name, and None as its value if it has none."""
         return [s if len(s) > 2 and STEPS[s[0]] == s[0] else (STEPS[s[0]], s[1], *(s[2:] or [None])) for s in steps]
 
     def _from_empty(self, steps: Any) -> list[Any]:
@@ -330,7 +332,8 @@ class _Reader:
 
     def versions(self, t: int) -> Iterator[tuple[Hashable, Hashable, Value]]:
         """Registers and their values, with the versions that the database gave them."""
-        for _, key, *rest in (step for step in self.steps[t] if len(step) > 3):
+        versioned_steps = (step for step in self.steps[t] if len(step) > 3)
+        for _, key, *rest in versioned_steps:
             if None not in rest:
                 key_id, value = canonical(key), canonical(rest[0])
                 if key_id in self.registers and key_id not in self.opaque and (key_id, value) not in self.repeated:

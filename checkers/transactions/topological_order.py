@@ -1,4 +1,9 @@
-"""A topological order of a graph that stays valid while edges are added and removed."""
+"""A topological order of a graph that stays valid while edges are added and removed.
+
+Nodes have widely spaced integer positions. When a new edge points backwards, only nodes between its two ends move:
+either the source and its ancestors to just before the target, or the target and its descendants to just after the
+source. All nodes are renumbered only when a gap runs out.
+"""
 
 from collections.abc import Iterable, Sequence
 from itertools import chain
@@ -21,14 +26,16 @@ class TopologicalOrder:
         self.place = [-1] * len(after)
         self.moved: list[int] = []
         self.steps = 0
-        free, position, before = 0, self.place, self.before
+        position, before = self.place, self.before
+        free = 0
         for root in chain(preferred, range(len(after))):
             stack = [root] if position[root] < 0 else []
             while stack:
                 if waiting := [each for each in before[stack[-1]] if position[each] < 0]:
                     stack += waiting
                 elif position[node := stack.pop()] < 0:
-                    position[node], free = free, free + GAP
+                    position[node] = free
+                    free += GAP
 
     def add(self, source: int, target: int) -> list[int]:
         """Add an edge. If it would close a cycle, leave it out and return a path from the target to the source."""
@@ -46,8 +53,11 @@ class TopologicalOrder:
     def _reorder(self, source: int, target: int) -> list[int]:
         """Search backwards from the source and forwards from the target in turns, and move the side that ends first."""
         position, low, high = self.place, self.place[target], self.place[source]
-        back, forth = {source: source}, {target: target}
-        sides = ([source], back, forth, self.before, target, -1), ([target], forth, back, self.after, source, 1)
+        ancestors, descendants = {source: source}, {target: target}
+        sides = (
+            ([source], ancestors, descendants, self.before, target, -1),
+            ([target], descendants, ancestors, self.after, source, 1),
+        )
         done = 0
         while True:
             for queue, seen, opposite, edges, anchor, direction in sides:
@@ -59,7 +69,7 @@ class TopologicalOrder:
                     if low <= position[other] <= high and other not in seen:
                         seen[other] = queue[done]
                         if other in opposite:
-                            return _path(forth, other)[::-1] + _path(back, other)[1:]
+                            return _path(descendants, other)[::-1] + _path(ancestors, other)[1:]
                         queue.append(other)
             done += 1
 
@@ -70,7 +80,8 @@ class TopologicalOrder:
         room = min([GAP, *(abs(position[other] - position[anchor]) for other in staying)])
         if room <= len(nodes):
             ranks = {old: rank * GAP for rank, old in enumerate(sorted(set(position)))}
-            position[:], room = map(ranks.__getitem__, position), GAP
+            position[:] = map(ranks.__getitem__, position)
+            room = GAP
             self.steps += len(position) // 10
         self.moved = sorted(nodes, key=position.__getitem__)[::direction]
         for number, node in enumerate(self.moved, 1):

@@ -78,7 +78,8 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         holding = [self.strongest] if self.strongest else []
         if REPEATABLE in self._with(Validity.VALID) and "serializable" in self._with(Validity.INVALID):
             holding.append(REPEATABLE)
-        holds = [f"{' and '.join(map(in_words, holding))} hold{'s' * (len(holding) == 1)}"] if holding else []
+        verb = "holds" if len(holding) == 1 else "hold"
+        holds = [f"{' and '.join(map(in_words, holding))} {verb}"] if holding else []
         return "; ".join((*holds, *self.limits))
 
     @property
@@ -119,13 +120,16 @@ def judge(
     The `needed` level gets a larger search budget. Searches end as unknown once `spent()` is true.
     """
     requested = {*map(level_named, levels)}
-    requested |= {REPEATABLE} if given.items and "serializable" in requested else set()
-    others = {*requested, *(("read-committed", "serializable") if requested & OF_ITEMS else ())} - OF_ITEMS
+    if given.items and "serializable" in requested:
+        requested.add(REPEATABLE)
+    others = requested - OF_ITEMS
+    if requested & OF_ITEMS:  # Their verdicts build on these two.
+        others |= {"read-committed", "serializable"}
     result = _judge(given, sorted(others, key=EVERY.index), "" if needed in OF_ITEMS else needed, spent)
     for level in sorted(requested & OF_ITEMS, key=EVERY.index):
         result = _with_items(result, level, spent, is_needed=level == needed)
-    dirty = result.levels.get(UNCOMMITTED)
-    if dirty is None or (dirty.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
+    uncommitted = result.levels.get(UNCOMMITTED)
+    if uncommitted is None or (uncommitted.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return result
     # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
     clean = _judge(orders_only(given), (UNCOMMITTED,), "", spent)
@@ -137,7 +141,9 @@ def _with_items(
     result: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool
 ) -> IsolationVerdict:
     """Add the verdict on a level in `OF_ITEMS`. Apart from read committed, scans count only for the rows returned."""
-    given, own, further = result.transactions, result.levels["serializable"], result.further
+    given = result.transactions
+    own = result.levels["serializable"]
+    further = result.further
     if own.validity is not Validity.VALID and given.items and len(given) > SMALL and spent():
         own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
     elif own.validity is not Validity.VALID:
@@ -185,7 +191,8 @@ def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bo
     """Decide the levels that hold for some assignment of writers to open reads, or that all assignments violate."""
     from .ambiguous_reads import Cases
 
-    cases, decided = Cases(given), dict[str, LevelVerdict]()
+    cases = Cases(given)
+    decided: dict[str, LevelVerdict] = {}
     violations: dict[str, list[Anomaly | None]] = {level: [] for level in levels}
     for case in cases:
         if spent():

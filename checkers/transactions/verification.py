@@ -160,15 +160,17 @@ class _Steps:
     def saw_first(self, cycle: Sequence[Reason]) -> bool:
         """Whether each transaction that missed a write had seen its writer in an earlier step."""
 
-        def places(t: int, key: Value) -> list[tuple[int, list[object]]]:
+        def reads_of(t: int, key: Value) -> list[tuple[int, list[object]]]:
             steps = enumerate(self.given.steps_of(t))
             return [(index, self.elements(key, s[2])) for index, s in steps if s[0] in READS and same(s[1], key)]
 
         for before, each in zip((cycle[-1], *cycle), cycle, strict=False):
             if each.kind == RW or each.via:
                 seen = each.via[0] if each.via else before
-                first = min(index for index, result in places(seen.after, seen.key) if canonical(seen.value) in result)
-                later = [result for index, result in places(seen.after, each.key) if index > first]
+                first = min(
+                    index for index, result in reads_of(seen.after, seen.key) if canonical(seen.value) in result
+                )
+                later = [result for index, result in reads_of(seen.after, each.key) if index > first]
                 if not any((canonical(each.later) in result) == bool(each.via) for result in later):
                     return False
         return True
@@ -261,7 +263,8 @@ class _Tangle:
         for a, b in permutations(self.start, 2):
             if (keeps_sessions(level) and given.in_session(a, b)) or (keeps_time(level) and given.precedes(a, b)):
                 self.certain.append((self.commit[a], self.start[b]))
-        for key in {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}.values():
+        keys = {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}
+        for key in keys.values():
             self._constrain(key)
         choices = dict.fromkeys(tuple(map(tuple, sides)) for sides in self.choices)  # keys often repeat them
         return is_refuted(max(self.commit.values()) + 1, self.certain, [*choices], spent)

@@ -32,7 +32,10 @@ class Visibility:
 
         `previous` has each transaction's predecessor in its process, or -1. It is empty if the level ignores sessions.
         """
-        self.given, self.happened, self.previous, self.closed = given, found.happened, previous, closed
+        self.given = given
+        self.happened = found.happened
+        self.previous = previous
+        self.closed = closed
         self.rank = [-1] * len(given)
         for rank, t in enumerate(order):
             self.rank[t] = rank
@@ -74,13 +77,13 @@ class Visibility:
 
     def _path(self, t: int, suspects: set[int]) -> tuple[int, ...]:
         """Return the visibility path from a suspect to `t`, or () if `t` sees no suspect."""
-        least = min(self.rank[suspect] for suspect in suspects)
+        min_rank = min(self.rank[suspect] for suspect in suspects)
         following = {t: t}
         layer = [t]
         while layer:
             reached = []
             for node in layer:
-                for other in self._seen(node, least):
+                for other in self._seen(node, min_rank):
                     if other in following:
                         continue
                     following[other] = node
@@ -93,25 +96,27 @@ class Visibility:
             layer = reached if self.closed else []
         return ()
 
-    def _seen(self, t: int, least: int) -> list[int]:
-        """Return the transactions that `t` sees directly and whose rank is at least `least`."""
+    def _seen(self, t: int, min_rank: int) -> list[int]:
+        """Return the transactions that `t` sees directly and whose rank is at least `min_rank`."""
         given, rank = self.given, self.rank
         visible = []
         before = self.previous[t] if self.previous else -1
-        while before >= 0 and rank[before] >= least:
+        while before >= 0 and rank[before] >= min_rank:
             visible.append(before)
             before = -1 if self.closed else self.previous[before]
         acknowledged_steps = range(given.first[t], given.last[t]) if given.outcome[t] == OK else ()
         for step in acknowledged_steps:
-            k, at = given.key[step], given.place[step]
-            if given.kind[step] != READ or at <= 0:
+            k, read_version = given.key[step], given.place[step]
+            if given.kind[step] != READ or read_version <= 0:
                 continue
             base = given.versions[k]
-            for version in range(base + at - 1, base - 1 if given.ordered[k] == LIST else base + at - 2, -1):
+            newest = base + read_version - 1
+            oldest = base if given.ordered[k] == LIST else newest
+            for version in range(newest, oldest - 1, -1):
                 writer = given.writers[version]
                 self.steps += 1
                 if writer >= 0 and self.happened[writer]:
-                    if rank[writer] < least:
+                    if rank[writer] < min_rank:
                         break
                     if writer != t:
                         visible.append(writer)

@@ -1,8 +1,8 @@
 """The O(n log n) monitors for stacks, priority queues and queues with unique values.
 
 Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring" (arXiv 2410.04581). A value is certainly
-present from the first return of one of its operations until the last call of one: its *critical interval*. An instant is
-*free* if it is in no critical interval of another value.
+present from the first return of one of its operations until the last call of one: its *critical interval*. An instant
+is *free* if it is in no critical interval of another value.
 
 * An empty response needs a free instant.
 * A value can be at the bottom of a stack if each of its operations has a free instant.
@@ -230,7 +230,7 @@ class _Timeline:
         return [self.coverage.free.rfind(1, 0, min(last, pop) + 1) for _, last in life.peeks], pop
 
     def place(self, life: _Life, push: int, peeks: Sequence[int], pop: int) -> None:
-        """Place a value above all earlier ones. Within an instant, values leave from the top, and then others arrive."""
+        """Place a value above all earlier ones. Within an instant, values leave from the top, then others arrive."""
         height = len(self._placed) + 1
         for operation, instant in zip(life.element.operations, (push, *peeks, pop), strict=False):
             if instant == pop:
